@@ -126,6 +126,8 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
             return Ok(response(StatusCode::OK, "application/jsonl", lines));
         }
         "topic-subjects" => schemas::topic_subjects(&read()?, arguments(&body)?).await,
+        "example" => records::example(&read()?, arguments(&body)?).await?,
+        "check-record" => records::check_record(&write()?, arguments(&body)?).await?,
         "produce" => changes::produce(&write()?, arguments(&body)?).await?,
         "create-topic" => changes::create_topic(&write()?, arguments(&body)?).await?,
         "alter-topic" => changes::alter_topic(&write()?, arguments(&body)?).await?,

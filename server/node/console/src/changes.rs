@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use highwater_authorizer::Resource;
 use highwater_client::requests;
-use highwater_cluster::topic_name::is_internal;
 use highwater_cluster::{ClusterImage, ResourceType};
 use highwater_host::{clock, random};
 use highwater_storage::record_batch::RecordBatchBuilder;
@@ -25,6 +24,7 @@ use crate::failure::{Failure, Result, check, only};
 use crate::groups::{self, Group};
 use crate::offsets::{self, Position};
 use crate::records::{Encoded, NewRecord};
+use crate::schemas::is_protected;
 
 /// What a broker is given for a change; less than the console waits, so that the broker's own error is shown.
 const TIMEOUT_MS: i32 = 8000;
@@ -39,6 +39,7 @@ pub(crate) async fn produce(caller: &Caller<'_>, record: NewRecord) -> Result {
     let topic = record.topic.as_str();
     caller.permit(ApiKey::Produce, Resource::Topic(topic))?;
     let partitions = caller.topic(topic)?.partitions.len();
+    check_not_protected(caller, topic)?;
     let Encoded {
         fields: [key, value],
         headers,
@@ -48,7 +49,7 @@ pub(crate) async fn produce(caller: &Caller<'_>, record: NewRecord) -> Result {
         return Ok(json!({"warnings": warnings}));
     }
     let headers = headers.iter();
-    let headers = Vec::from_iter(headers.map(|(name, value)| (name.as_bytes(), Some(&value[..]))));
+    let headers = Vec::from_iter(headers.map(|(name, value)| (name.as_bytes(), value.as_deref())));
     let chosen = partition_of_key(
         key.as_deref().unwrap_or(&random::u32().to_be_bytes()),
         partitions,
@@ -109,6 +110,15 @@ fn check_lengths<'a>(mut texts: impl Iterator<Item = &'a String>) -> Result<()> 
     Ok(())
 }
 
+fn check_not_protected(caller: &Caller<'_>, topic: &str) -> Result<()> {
+    if is_protected(caller, topic) {
+        return Err(Failure::invalid(
+            "This topic is internal, and no internal topic can be changed or deleted in the console.",
+        ));
+    }
+    Ok(())
+}
+
 /// A topic as its page has shown it. The id keeps a later topic of the same name from being changed.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -122,12 +132,7 @@ impl ShownTopic {
     fn permit(&self, caller: &Caller<'_>, api: ApiKey) -> Result<TopicId> {
         caller.permit(api, Resource::Topic(&self.name))?;
         let id = caller.topic(&self.name)?.id;
-        let has_registry = caller.console.schemas.get().is_some();
-        if is_internal(&self.name) || has_registry && self.name == crate::schemas::TOPIC {
-            return Err(Failure::invalid(
-                "This topic is internal, and no internal topic can be changed or deleted in the console.",
-            ));
-        }
+        check_not_protected(caller, &self.name)?;
         if id.to_string() != self.id {
             let text = "The topic has been deleted and created anew since this page was loaded. Reload the page.";
             return Err(Failure::new(StatusCode::CONFLICT, text));

@@ -51,7 +51,7 @@ pub use self::memory::MemoryUse;
 pub use self::metadata::address;
 pub use self::peers::Peers;
 #[doc(hidden)]
-pub use self::schemas::{ChosenSchema, Decode, Decoded, Schemas};
+pub use self::schemas::{ChosenSchema, Decode, Decoded, NamedSchema, Schemas};
 
 /// Calls that read records at the same time. Each holds one answer to a fetch and what it keeps of the records.
 const MAX_READERS: usize = 2;
@@ -147,7 +147,7 @@ impl Console {
         }))
     }
 
-    /// The rows of the first page.
+    /// The rows of the page of the cluster.
     pub async fn overview(&self, query: &ConsoleQuery) -> Rows {
         overview::rows(&Caller::of_node(&self.0), query).await
     }

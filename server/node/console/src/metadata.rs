@@ -80,7 +80,7 @@ impl Page {
 
 /// Whether a topic is shown only on demand.
 pub(crate) fn is_hidden(topic: &TopicImage) -> bool {
-    topic.name.starts_with("__")
+    topic.name.starts_with("__") || &*topic.name == crate::schemas::TOPIC
 }
 
 /// The topics whose name contains `text`.
@@ -365,7 +365,13 @@ pub(crate) mod tests {
 
     #[test]
     fn a_page_has_only_so_many_partitions_of_the_topics_that_match() {
-        let image = image(&[("__offsets", 3), ("a", 30), ("b", 40), ("c", 1)]);
+        let image = image(&[
+            ("__offsets", 3),
+            ("_schemas", 1),
+            ("a", 30),
+            ("b", 40),
+            ("c", 1),
+        ]);
         let query = |topic: &str, skip, internal| ConsoleQuery {
             topic: topic.to_owned(),
             skip,

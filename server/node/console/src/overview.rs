@@ -1,4 +1,4 @@
-//! The first page, and the pages of a topic and of a broker: partitions with the offsets of each replica.
+//! The page of the cluster, and the pages of a topic and of a broker: partitions with the offsets of each replica.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use highwater_client::requests::EARLIEST;
-use highwater_cluster::topic_name::is_internal;
 use highwater_cluster::{BrokerRegistration, TopicImage};
 use highwater_host::clock;
 use highwater_storage::BrokerId;
@@ -20,12 +19,12 @@ use crate::failure::{Failure, Result};
 use crate::health::Health;
 use crate::metadata::{self, Answers, Page};
 use crate::offsets::{self, TopicPartitions};
-use crate::{groups, transactions};
+use crate::{groups, schemas, transactions};
 
 /// How long the rows of groups and transactions are reused, for every browser.
 const COORDINATORS_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The rows of the first page.
+/// The rows of the page of the cluster.
 pub(crate) async fn rows(caller: &Caller<'_>, query: &ConsoleQuery) -> Rows {
     let (node, image) = (&caller.console.node, &caller.image);
     let page = Page::of(image, query);
@@ -66,6 +65,7 @@ pub(crate) fn about(
         "version": node.version,
         "commit": node.commit,
         "principal": principal.filter(|_| no_read.is_none()),
+        "is_broker": caller.check_is_broker().is_ok(),
         "has_schemas": caller.console.schemas.get().is_some(),
         "no_read": no_read.map(|failure| failure.text),
         "no_write": no_write.map(|failure| failure.text),
@@ -79,7 +79,7 @@ pub(crate) async fn topic(caller: &Caller<'_>, asked: Named) -> Result {
     let (page, health) = tokio::join!(partitions(caller, &page), Health::of(caller));
     let mut row = metadata::topic_row(&caller.image, topic, &health);
     row["id"] = topic.id.to_string().into();
-    row["internal"] = is_internal(&topic.name).into();
+    row["internal"] = schemas::is_protected(caller, &topic.name).into();
     row["page"] = page;
     Ok(row)
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use highwater_authorizer::Resource;
+use highwater_cluster::topic_name::is_internal;
 use highwater_record_formats::json_lines;
 use kafka_protocol::messages::ApiKey;
 use serde::Deserialize;
@@ -29,15 +30,22 @@ pub(crate) const FIELDS: [(&str, &str); 2] = [("key", KEY_HEADER), ("value", VAL
 /// A key or value as JSON, or why it does not decode. `None` if it names no schema.
 pub type Decoded<T> = Option<std::result::Result<T, String>>;
 
+/// The schema that a key or value names.
+pub struct NamedSchema {
+    pub id: i32,
+    /// The Protobuf message, unless it is the first.
+    pub message: Option<String>,
+}
+
 /// Each method takes a key or value, its schema header, and the size limit of the JSON.
 pub trait Decode: Send {
-    /// The schema's id, and the JSON.
+    /// The schema, and the JSON.
     fn json(
         &mut self,
         data: &[u8],
         header: Option<&[u8]>,
         max_bytes: usize,
-    ) -> Decoded<(i32, String)>;
+    ) -> Decoded<(NamedSchema, String)>;
     /// All that is needed to write the same bytes again, which takes longer to find.
     fn for_line(
         &mut self,
@@ -84,6 +92,10 @@ pub trait Schemas: Send + Sync {
         schema: &ChosenSchema,
         json: &str,
     ) -> std::result::Result<(Vec<u8>, Option<String>), String>;
+    /// Made-up JSON for `encode`, if there is any of a reasonable size.
+    fn example(&self, schema: &ChosenSchema) -> std::result::Result<Option<String>, String>;
+    /// A subject that has this schema, `preferred` if that is one, and the version's number there.
+    fn version_with_id(&self, id: i32, preferred: &str) -> Option<(String, i32)>;
 }
 
 /// Updates the registry's cache, or returns a warning.
@@ -111,6 +123,11 @@ pub(crate) async fn topic_subjects(caller: &Caller<'_>, topic: Named) -> Value {
     let problem = catch_up(caller, &**schemas).await;
     let [key, value] = of_topic(&**schemas, &topic.name).map(|it| Some(schemas.summary(&it?)));
     json!({"key": key, "value": value, "problem": problem})
+}
+
+/// Whether the topic belongs to a coordinator or to this node's registry, so that the console must not change it.
+pub(crate) fn is_protected(caller: &Caller<'_>, topic: &str) -> bool {
+    is_internal(topic) || topic == TOPIC && caller.console.schemas.get().is_some()
 }
 
 /// Like [`permitted`], for a caller that has not asked for schemas and so is not refused.

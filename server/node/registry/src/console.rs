@@ -3,9 +3,9 @@
 use std::sync::{Arc, Weak};
 
 use futures_util::future::BoxFuture;
-use highwater_console::{ChosenSchema, Decode, Decoded, Schemas};
+use highwater_console::{ChosenSchema, Decode, Decoded, NamedSchema, Schemas};
 use highwater_record_formats::json_lines;
-use highwater_subjects::{Decoder, Effort, Subjects, Version};
+use highwater_subjects::{Decoder, Effort, Encoder, Subjects, Version};
 use serde_json::{Value, json};
 
 use crate::failure::Deadline;
@@ -27,6 +27,12 @@ impl Shown {
         let share = |it: Arc<Registry>| memory::for_work(&it.replica.account, Effort::Full) / 2;
         decoder.max_memory = self.0.upgrade().map(share);
         decoder
+    }
+
+    fn encoder(&self, schema: &ChosenSchema) -> Result<Encoder, String> {
+        let (decoder, message) = (self.bounded_decoder(), schema.message.as_deref());
+        let encoder = decoder.encoder(&schema.subject, schema.version, message);
+        encoder.map_err(|it| it.to_string())
     }
 }
 
@@ -95,13 +101,19 @@ impl Schemas for Shown {
         schema: &ChosenSchema,
         json: &str,
     ) -> Result<(Vec<u8>, Option<String>), String> {
-        let message = schema.message.as_deref();
-        let encoder = self
-            .bounded_decoder()
-            .encoder(&schema.subject, schema.version, message);
-        let encoded = encoder.map_err(|it| it.to_string())?.encode_checked(json);
+        let encoded = self.encoder(schema)?.encode_checked(json);
         let (bytes, misfit) = encoded.map_err(|it| it.to_string())?;
         Ok((bytes, misfit.map(|it| it.to_string())))
+    }
+
+    fn example(&self, schema: &ChosenSchema) -> Result<Option<String>, String> {
+        self.encoder(schema)?.example().map_err(|it| it.to_string())
+    }
+
+    fn version_with_id(&self, id: i32, preferred: &str) -> Option<(String, i32)> {
+        let subjects = self.cached();
+        let version = subjects.version_with_id(id, preferred)?;
+        Some((version.subject.to_string(), version.number))
     }
 }
 
@@ -113,10 +125,13 @@ impl Decode for Decoding {
         data: &[u8],
         header: Option<&[u8]>,
         max_bytes: usize,
-    ) -> Decoded<(i32, String)> {
+    ) -> Decoded<(NamedSchema, String)> {
         let decoded = self.0.decode(data, header, max_bytes)?;
         let decoded = decoded.map_err(|it| it.reason.to_string());
-        Some(decoded.map(|it| (it.id, it.json)))
+        Some(decoded.map(|it| {
+            let (id, message) = (it.id, it.encoder.message);
+            (NamedSchema { id, message }, it.json)
+        }))
     }
 
     fn for_line(

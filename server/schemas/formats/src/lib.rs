@@ -7,6 +7,7 @@
 
 mod avro;
 mod error;
+mod example;
 mod json;
 mod json_schema;
 mod names;
@@ -255,6 +256,21 @@ impl Schema {
             (Parsed::Avro(schema), None) => schema.encode_checked(json),
             _ => Ok((self.encode(json, message)?, None)),
         }
+    }
+
+    /// Made-up JSON for [`encode`](Self::encode), or `None` if the smallest record is too large or endless.
+    ///
+    /// # Errors
+    /// When there is no such message.
+    #[doc(hidden)]
+    pub fn example(&self, message: Option<&str>) -> Result<Option<String>> {
+        let example = match (&self.0, message) {
+            (Parsed::Protobuf(schema), _) => schema.example(message)?,
+            (_, Some(_)) => return Err(Cause::NoMessages.into()),
+            (Parsed::Avro(schema), None) => schema.example(),
+            (Parsed::Json(schema), None) => schema.example(),
+        };
+        Ok(example.map(|it| it.to_string()))
     }
 
     /// The reverse of [`decode`](Self::decode). `message` names a Protobuf message; the default is the first one.

@@ -211,6 +211,12 @@ impl Encoder {
         ))
     }
 
+    /// Made-up JSON for this schema, if there is any of a reasonable size.
+    #[doc(hidden)]
+    pub fn example(&self) -> highwater_schema_formats::Result<Option<String>> {
+        self.parsed.schema.example(self.message.as_deref())
+    }
+
     /// Replaces the id or guid of a framed key or value with that of this schema.
     pub fn reframe(&self, data: &mut [u8], header: Option<&mut [u8]>) {
         match (header, data) {
@@ -230,6 +236,12 @@ impl Subjects {
     pub fn id_of(&self, guid: uuid::Uuid, preferred: Option<i32>) -> Option<i32> {
         let ids = self.linked(Link::Guid(guid)).map(|it| it.id);
         ids.min_by_key(|id| Some(*id) != preferred)
+    }
+
+    /// A version with this id, of the subject `preferred` if that has one.
+    #[doc(hidden)]
+    pub fn version_with_id(&self, id: i32, preferred: &str) -> Option<&Version> {
+        self.linked_in(&Link::Id(id), preferred)
     }
 
     /// Whether a key or value names a version of `subject`.

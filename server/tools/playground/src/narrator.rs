@@ -16,6 +16,7 @@ pub(crate) enum Kind {
     /// An action of the user or of a lesson.
     Control,
     Leader,
+    Follower,
     Isr,
     HighWatermark,
     Fenced,
@@ -28,6 +29,7 @@ impl Kind {
         match self {
             Kind::Control => "control",
             Kind::Leader => "leader",
+            Kind::Follower => "follower",
             Kind::Isr => "isr",
             Kind::HighWatermark => "high watermark",
             Kind::Fenced => "fenced",
@@ -268,7 +270,7 @@ pub(crate) fn of_log(node: &str, line: &str, topic: &str) -> Option<Event> {
             "A new leader's log is the truth: it keeps what it has, and notes where its epoch begins.",
         ),
         "following" => Event::new(
-            Kind::Leader,
+            Kind::Follower,
             format!(
                 "{node} follows broker {} in leader epoch {epoch}, its own log ends at {}.",
                 field("leader"),

@@ -13,7 +13,7 @@ use highwater_storage::record_batch::{Field, FieldKind, Keep, KeptRecord, Record
 use parking_lot::Mutex;
 
 use crate::caller::Caller;
-use crate::schemas::{self, Decode, Decoded, KEY_HEADER, Schemas, VALUE_HEADER};
+use crate::schemas::{self, Decode, Decoded, KEY_HEADER, NamedSchema, Schemas, VALUE_HEADER};
 
 const MAX_FIELD_BYTES: usize = 2 << 20;
 pub(super) const MAX_JSON_BYTES: usize = 8 << 20;
@@ -23,8 +23,7 @@ const DENIED: &str = "the console's principal needs Read on the topic _schemas";
 
 /// What became of a key or value that names a schema, or should.
 pub(super) enum Outcome {
-    /// The schema's id, and the JSON.
-    Json(i32, Field),
+    Json(NamedSchema, Field),
     Failed(String),
     /// Failed, but has the size of a Long or a UUID, which can begin with byte 0 too.
     MaybePlain(String),
@@ -89,9 +88,9 @@ impl Decoding {
                         .filter(|_| has_all_headers)
                         .map(Outcome::Missing);
                 }
-                Some(Ok((id, json))) => {
+                Some(Ok((schema, json))) => {
                     let (size, start) = (json.len(), json.into());
-                    Outcome::Json(id, Field { start, size })
+                    Outcome::Json(schema, Field { start, size })
                 }
                 Some(Err(failed)) => failed,
             };
@@ -106,6 +105,12 @@ impl Decoding {
             }
             Some(outcome)
         })
+    }
+
+    /// The subject and version by which to call a schema of a key (`index` 0) or a value: the topic's own, if it can be.
+    pub(super) fn version_with_id(&self, id: i32, index: usize) -> Option<(String, i32)> {
+        let preferred = self.subjects[index].as_deref().unwrap_or_default();
+        self.schemas.version_with_id(id, preferred)
     }
 
     /// The JSON of a whole record's key and value, where they decode.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use highwater_host::task;
 use serde::Deserialize;
+use serde_json::json;
 
 use super::decoding::MAX_JSON_BYTES;
 use crate::base64;
@@ -11,7 +12,7 @@ use crate::caller::Caller;
 use crate::failure::{Failure, Result};
 use crate::schemas::{self, ChosenSchema, FIELDS, Schemas};
 
-/// A record to write. Key, value and the values of headers are in Base64.
+/// A record to write. Key, value and the values of headers are in Base64, or null.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewRecord {
@@ -21,7 +22,7 @@ pub(crate) struct NewRecord {
     key: Option<String>,
     value: Option<String>,
     #[serde(default)]
-    headers: Vec<(String, String)>,
+    headers: Vec<(String, Option<String>)>,
     key_schema: Option<ChosenSchema>,
     value_schema: Option<ChosenSchema>,
     /// If there are warnings, they are returned and nothing is written.
@@ -32,7 +33,7 @@ pub(crate) struct NewRecord {
 pub(crate) struct Encoded {
     /// The key and the value.
     pub(crate) fields: [Option<Vec<u8>>; 2],
-    pub(crate) headers: Vec<(String, Vec<u8>)>,
+    pub(crate) headers: Vec<(String, Option<Vec<u8>>)>,
     pub(crate) warnings: Vec<String>,
 }
 
@@ -40,7 +41,7 @@ impl NewRecord {
     pub(crate) async fn encode(&self, caller: &Caller<'_>) -> Result<Encoded> {
         let bytes = |field: &Option<String>| field.as_deref().map(base64::decode).transpose();
         let headers = self.headers.iter();
-        let headers = headers.map(|(name, value)| Ok((name.clone(), base64::decode(value)?)));
+        let headers = headers.map(|(name, value)| Ok((name.clone(), bytes(value)?)));
         let mut record = Encoded {
             fields: [bytes(&self.key)?, bytes(&self.value)?],
             headers: headers.collect::<Result<_>>()?,
@@ -59,14 +60,44 @@ impl NewRecord {
             return Ok(record);
         }
         record.warnings.extend(problem);
-        // Parsing a schema takes as much time and memory here as for decoding.
-        let place = super::reader_place(caller).await?;
-        let work = task::spawn_blocking(move || {
-            let _place = place;
-            record.apply(&*schemas, chosen, expected).map(|()| record)
-        });
-        work.await.map_err(Failure::unavailable)?
+        let work = move || record.apply(&*schemas, chosen, expected).map(|()| record);
+        with_schemas(caller, work).await
     }
+}
+
+/// The `problem` that would keep a record from being written, or its `warnings`. Nothing is written.
+pub(crate) async fn check_record(caller: &Caller<'_>, record: NewRecord) -> Result {
+    Ok(match record.encode(caller).await {
+        Ok(encoded) => json!({"warnings": encoded.warnings}),
+        Err(failure) => json!({"problem": failure.text}),
+    })
+}
+
+/// Made-up `json` for a schema.
+pub(crate) async fn example(caller: &Caller<'_>, chosen: ChosenSchema) -> Result {
+    let schemas = Arc::clone(schemas::permitted(caller)?);
+    let problem = schemas::catch_up(caller, &*schemas).await;
+    let work = move || {
+        let example = schemas.example(&chosen).and_then(|it| {
+            it.ok_or_else(|| "its smallest record is too large, or has no end".to_owned())
+        });
+        let example = example.map_err(|cause| {
+            let text = format!("There is no example for {}: {cause}", chosen.subject);
+            Failure::invalid(Vec::from_iter([text].into_iter().chain(problem)).join(". "))
+        })?;
+        Ok(json!({"json": example}))
+    };
+    with_schemas(caller, work).await
+}
+
+/// Runs work that parses a schema, which takes as much time and memory here as for decoding.
+async fn with_schemas<T: Send + 'static>(
+    caller: &Caller<'_>,
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let place = super::reader_place(caller).await?;
+    let work = task::spawn_blocking(move || (work(), place).0);
+    work.await.map_err(Failure::unavailable)?
 }
 
 impl Encoded {
@@ -82,10 +113,12 @@ impl Encoded {
                 continue;
             };
             let header = self.headers.iter().rfind(|(key, _)| key == header_key);
-            let header = header.map(|(_, value)| &value[..]);
+            let header = header.and_then(|(_, value)| value.as_deref());
             let warning = match (&chosen[index], &expected[index]) {
                 (Some(_), _) if header.is_some() => {
-                    let text = format!("The header {header_key} would override the schema.");
+                    let text = format!(
+                        "The header {header_key} would override the schema. Remove it to encode the {name}."
+                    );
                     return Err(Failure::invalid(text));
                 }
                 (Some(schema), _) => encode(schemas, schema, name, data)?,

@@ -35,7 +35,7 @@ use tokio::time::{Instant, timeout};
 
 use self::batches::{Chunk, Entry};
 use self::decoding::Decoding;
-pub(crate) use self::encoding::{Encoded, NewRecord};
+pub(crate) use self::encoding::{Encoded, NewRecord, check_record, example};
 pub(crate) use self::export::export;
 use self::merge::Merged;
 use self::scan::{Direction, Scan};
@@ -198,15 +198,18 @@ pub(crate) struct Address {
 /// One record, as far as a page can show it.
 pub(crate) async fn record(caller: &Caller<'_>, address: Address) -> Result {
     let topic = address.topic.clone();
-    one(caller, &address, Detail::Whole.keep(&topic), move |entry| {
-        view::row(&topic, address.partition, entry, Detail::Whole)
-    })
+    one(
+        caller,
+        &address,
+        Detail::Whole.keep(&topic),
+        move |entry, decoding| view::row(&topic, address.partition, entry, Detail::Whole, decoding),
+    )
     .await
 }
 
 /// A record's whole key or value. The record is read twice: for the size, and again once there is room for it.
 pub(crate) async fn download(caller: &Caller<'_>, address: Address) -> Result<Bytes> {
-    let field = move |entry: &Entry| match &entry.record {
+    let field = move |entry: &Entry, _: Option<&Decoding>| match &entry.record {
         Ok(record) if address.key => Ok(record.key.clone()),
         Ok(record) => Ok(record.value.clone()),
         Err(reason) => Err(Failure::new(StatusCode::CONFLICT, reason)),
@@ -238,7 +241,7 @@ async fn one<T: Send + 'static>(
     caller: &Caller<'_>,
     address: &Address,
     keep: Keep,
-    take: impl Fn(&Entry) -> T + Send + 'static,
+    take: impl Fn(&Entry, Option<&Decoding>) -> T + Send + 'static,
 ) -> Result<T> {
     caller.permit(ApiKey::Fetch, Resource::Topic(&address.topic))?;
     let missing = || {
@@ -270,7 +273,7 @@ async fn one<T: Send + 'static>(
         batch
             .entries(&range, reading, Direction::Forward, 1)
             .first()
-            .map(take)
+            .map(|entry| take(entry, decoding.as_deref()))
     });
     found.await?.ok_or_else(missing)
 }
@@ -339,7 +342,7 @@ impl<'a> Reader<'a> {
             *scan = self
                 .blocking(move || {
                     let row = |entry: &Entry| -> Value {
-                        view::row(&topic, partition, entry, Detail::Row)
+                        view::row(&topic, partition, entry, Detail::Row, decoding.as_deref())
                     };
                     let keep = Detail::Row.keep(&topic);
                     let reading = (search.as_deref(), keep, decoding.as_deref());

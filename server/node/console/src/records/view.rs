@@ -9,7 +9,7 @@ use highwater_storage::record_batch::{BatchFate, Field, Keep, KeptRecord};
 use serde_json::{Value, json};
 
 use super::batches::{Entry, Kind};
-use super::decoding::Outcome;
+use super::decoding::{Decoding, Outcome};
 use crate::base64;
 
 /// How much of a record is sent.
@@ -17,7 +17,7 @@ use crate::base64;
 pub(super) enum Detail {
     /// Enough for a row of a list.
     Row,
-    /// For the record's own page.
+    /// For a record that is opened.
     Whole,
 }
 
@@ -26,7 +26,7 @@ impl Detail {
     fn limits(self) -> (usize, usize, usize) {
         match self {
             Detail::Row => (512, 4, 64),
-            Detail::Whole => (1 << 20, 200, 4 << 10),
+            Detail::Whole => (1 << 20, 200, 16 << 10),
         }
     }
 
@@ -42,7 +42,13 @@ impl Detail {
     }
 }
 
-pub(super) fn row(topic: &str, partition: i32, entry: &Entry, detail: Detail) -> Value {
+pub(super) fn row(
+    topic: &str,
+    partition: i32,
+    entry: &Entry,
+    detail: Detail,
+    decoding: Option<&Decoding>,
+) -> Value {
     let header = &entry.header;
     let mut row = json!({
         "partition": partition,
@@ -72,10 +78,16 @@ pub(super) fn row(topic: &str, partition: i32, entry: &Entry, detail: Detail) ->
         shown.unwrap_or_default()
     };
     (row["key"], row["value"]) = (kept(&record.key), kept(&record.value));
-    for (name, outcome) in ["key", "value"].into_iter().zip(&entry.outcomes) {
-        match outcome {
-            Some(Outcome::Json(id, json)) => {
-                row[name]["schema_id"] = json!(id);
+    for (index, name) in ["key", "value"].into_iter().enumerate() {
+        match &entry.outcomes[index] {
+            Some(Outcome::Json(schema, json)) => {
+                row[name]["schema_id"] = json!(schema.id);
+                if let Some((subject, version)) =
+                    decoding.and_then(|it| it.version_with_id(schema.id, index))
+                {
+                    row[name]["schema"] =
+                        json!({"subject": subject, "version": version, "message": schema.message});
+                }
                 row[name]["decoded"] = field(&json.start, json.size, max_bytes);
             }
             Some(Outcome::Failed(reason)) => row[name]["undecoded"] = json!(reason),

@@ -2,10 +2,12 @@
 
 const FORMATS = [['auto', 'Best fit'], ['text', 'Text'], ['json', 'JSON'], ['integer', 'Integer'], ['double', 'Double'], ['uuid', 'UUID'], ['protobuf', 'Protobuf'], ['hex', 'Hex']];
 const MAX_HEX_BYTES = 64 * 1024;
-/** Deeper JSON is indented no further, or its size would grow with the square of its depth. */
-const MAX_INDENT = 20;
 
-const fromBase64 = text => Uint8Array.from(atob(text), character => character.charCodeAt(0));
+function fromBase64(text) {
+  const characters = atob(text);
+  return new Uint8Array(characters.length).map((_, at) => characters.charCodeAt(at));
+}
+
 const toBase64 = bytes => btoa(Array.from(bytes, byte => String.fromCharCode(byte)).join(''));
 const utf8 = text => new TextEncoder().encode(text);
 const hex = bytes => Array.from(bytes, byte => byte.toString(16).padStart(2, '0')).join(' ');
@@ -36,22 +38,6 @@ function textOf(bytes, isCut) {
   }
 }
 
-/** Indents JSON, or gives null if the text is none. Only blanks change: parsing would round numbers beyond 2^53. */
-function indented(text) {
-  try {
-    JSON.parse(text);
-  } catch {
-    return null;
-  }
-  let depth = 0;
-  const newLine = () => `\n${'  '.repeat(Math.min(depth, MAX_INDENT))}`;
-  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[[{]\s*[\]}]|[[\]{},:]|\s+/g, token => {
-    if (token === '{' || token === '[') return depth++, token + newLine();
-    if (token === '}' || token === ']') return depth--, newLine() + token;
-    return token === ',' ? token + newLine() : token === ':' ? ': ' : token[0] === '"' ? token : token.replace(/\s/g, '');
-  });
-}
-
 const viewOf = bytes => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
 /** Confluent's serializers write a zero byte and the schema's id in four bytes before the data. Eight bytes are more likely a number. */
@@ -59,6 +45,15 @@ function schemaId(bytes) {
   const id = bytes.length >= 5 && bytes.length !== 8 && bytes[0] === 0 ? viewOf(bytes).getInt32(1) : 0;
   return id > 0 ? id : null;
 }
+
+/** The schema that a key or a value names, as {id, subject, version, message}, or null. Only a decoded one has a subject. */
+function schemaOf(given) {
+  const id = given.schema_id ?? (given.decoded ? null : schemaId(fromBase64(given.base64)));
+  return id === null ? null : {id, ...given.schema};
+}
+
+const schemaBadge = ({id, subject, version, message}) => subject === undefined ? badge('info', '', `schema id ${id}`)
+  : h('a', {class: 'badge info', href: addressOf({subject, version}), title: `schema id ${id}`}, named(`${subject} v${version}${message ? `, ${message}` : ''}`));
 
 /** The bits of a count, a time or most ids, read as a double, are a number far outside this range. */
 const isLikelyReal = real => Math.abs(real) >= 1e-9 && Math.abs(real) < 1e15;
@@ -112,8 +107,11 @@ function commonFormat(fields) {
 /** Every second part is a match of the search. */
 const markedParts = parts => parts.map((part, at) => at % 2 ? h('mark', null, part) : part);
 
-/** A field of a record in a format. `isWhole` is for the record's own page, and `found` is the search's excerpt of the field. */
-function bytesView(given, format, isWhole, found = []) {
+/**
+ * A field of a record in a format. `isWhole` is for an open record, and `found` is the search's excerpt of the field. If
+ * the page has all of the field, the element's `wholeText` gives the text to copy.
+ */
+function bytesView(given, format, {isWhole = false, found = [], namesSchema = true} = {}) {
   if (given === null) return h('span', {class: 'quiet'}, 'null');
   const unexpected = given.expected_subject && badge('warn', '▲', 'no schema');
   if (given.size === 0) return h('span', null, unexpected, h('span', {class: 'quiet'}, 'empty'));
@@ -127,8 +125,8 @@ function bytesView(given, format, isWhole, found = []) {
   const how = {hasSchema: Boolean(schema), missing: shown.size - length, isGuess: format === 'auto', isWhole};
   const candidates = format in DECODERS ? [format] : how.isGuess && text === null ? likelyFormats(all).filter(each => !given.undecoded || each === 'protobuf') : [];
   const [kind, decoded] = candidates.reduce((first, each) => first || DECODERS[each](all, how), null) || [];
-  const json = text !== null && (format === 'json' || (format === 'auto' && isWhole)) ? indented(text) : null;
-  let content = decoded ?? json ?? text ?? (format === 'text' ? new TextDecoder().decode(bytes) : null);
+  const showsJson = text !== null && ['auto', 'json'].includes(format) && (length === shown.size ? isJson(text) : !isWhole && isJson(text, true));
+  let content = decoded ?? (showsJson && format === 'json' && !isWhole ? indented(text) : null) ?? text ?? (format === 'text' ? new TextDecoder().decode(bytes) : null);
   const isHex = content === null;
   if (isHex) {
     length = Math.min(length, isWhole ? MAX_HEX_BYTES : 64);
@@ -136,12 +134,12 @@ function bytesView(given, format, isWhole, found = []) {
   }
   const isExcerpt = found.length > 0 && text !== null && !kind && shown === (hasSchema ? given.decoded : given);
   const isCut = length < shown.size && !isExcerpt;
-  const isNot = format === 'json' ? json === null && length === shown.size : format in DECODERS && !kind && format !== 'uuid';
+  const isNot = format === 'json' ? !showsJson && length === shown.size : format in DECODERS && !kind && format !== 'uuid';
   const isPlain = kind && kind !== 'Protobuf';
   const reason = given.undecoded || (!(isPlain && (format !== 'auto' || kind === 'UUID')) && given.maybe_plain);
   const marks = [
     unexpected,
-    (hasSchema || schema) && !isPlain && badge('info', '', `schema id ${given.schema_id ?? schema}`),
+    namesSchema && (hasSchema || schema) && !isPlain && schemaBadge(schemaOf(given)),
     shown !== given && !hasSchema && badge('', '', 'decoded'),
     kind && badge('', '', kind),
     isHex && format !== 'hex' && badge('', '', 'hex'),
@@ -153,8 +151,12 @@ function bytesView(given, format, isWhole, found = []) {
   // What was decoded has other offsets than the bytes, so the match is looked for again.
   else if (found.length) parts = content.includes(found[1]) ? content.split(found[1]).flatMap((part, at) => at ? [found[1], part] : [part]) : ['', content];
   const isDump = isHex && isWhole;
-  return h('div', {class: 'bytes'}, marks.length ? h('div', {class: 'marks'}, marks) : null,
-    h('pre', {class: isDump ? 'dump' : null, tabindex: isDump ? 0 : null}, markedParts(parts), isCut && !isDump ? '…' : null),
+  const isTree = showsJson && isWhole;
+  const pieces = isTree ? jsonTree(text) : isWhole ? longText(content) : showsJson && !found.length ? coloured(content) : markedParts(parts);
+  const element = h('div', {class: 'bytes'}, marks.length ? h('div', {class: 'marks'}, marks) : null,
+    h('pre', {class: isDump ? 'dump' : isTree ? 'tree' : null, tabindex: isDump ? 0 : null}, pieces, isCut && !isDump ? '…' : null),
     isWhole && unexpected && h('p', {class: 'reason small quiet'}, 'Consumers that expect a schema of ', link({subject: given.expected_subject}, given.expected_subject), ' cannot read this.'),
     reason && h('p', {class: 'reason small quiet'}, isPlain ? 'Not decoded with a schema: ' : 'Not decoded: ', named(reason)));
+  if (all.length === shown.size) element.wholeText = () => isHex ? hex(all) : isTree ? indented(text) : content;
+  return element;
 }

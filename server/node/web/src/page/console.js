@@ -1,19 +1,21 @@
 // The console: which page an address stands for. Every address is a query, so that any name fits into it.
 
 const views = [
-  ['Overview', {}, overviewPage],
+  ['Overview', {}, homePage],
   ['Topics', {view: 'topics'}, topicsPage, 'topic', topicPage],
   ['Groups', {view: 'groups'}, groupsPage, 'group', groupPage],
   ['Clients', {view: 'clients'}, clientsPage],
   ['Transactions', {view: 'transactions'}, transactionsPage, 'transaction', transactionPage],
   ['Security', {view: 'security'}, securityPage],
+  ['Cluster', {view: 'cluster'}, clusterPage, 'broker', brokerPage],
 ];
 
 function route(query) {
-  if (query.has('broker')) return [views[0], brokerPage];
   const ofOne = views.find(view => view[3] && query.has(view[3]));
   if (ofOne) return [ofOne, ofOne[4]];
-  const view = views.find(view => view[1].view === query.get('view')) || views[0];
+  // Links to the page of the cluster may have only its parameters, and a node that is no broker has little else to show.
+  const isCluster = !about.is_broker || ['filter', 'skip', 'internal'].some(name => query.has(name));
+  const view = views.find(view => view[1].view === query.get('view')) || views.at(isCluster ? -1 : 0);
   return [view, view[2]];
 }
 

@@ -1,4 +1,4 @@
-// The first page, and the columns that it shares with the others.
+// The page of the cluster's brokers and replicas, and the columns that it shares with the others.
 
 /** "None" is said only if the node has a controller and the brokers concerned answer. */
 const troubleBadge = (count, kind, isInDoubt) => count ? badge(kind, '▲', numberText(count)) : isInDoubt ? badge('warn', '?', 'unknown') : badge('good', '✓', 'none');
@@ -131,7 +131,7 @@ function memoryCard() {
   return card(`Memory of node ${about.node_id}`, null, problem, rows);
 }
 
-function overviewPage(query) {
+function clusterPage(query) {
   const shown = {topic: query.get('filter') || '', skip: Math.max(0, parseInt(query.get('skip')) || 0), internal: query.get('internal') === '1'};
   const [glance, alarm] = [tiles(), h('p', {class: 'hidden', 'aria-live': 'polite'})];
   const tables = {
@@ -159,12 +159,12 @@ function overviewPage(query) {
     if (about.node_id === undefined) showState(state);
     problem.classList.toggle('old', state !== 'live');
     if (state === 'live') say(problem, '');
-    else if (!problem.textContent) say(problem, `This page has had no updates since ${new Date().toLocaleTimeString()}: the node is unreachable, or too many overview pages are open.`);
+    else if (!problem.textContent) say(problem, `This page has had no updates since ${new Date().toLocaleTimeString()}: the node is unreachable, or too many cluster pages are open.`);
   };
   let stop = () => {};
   const watch = changes => {
     Object.assign(shown, changes);
-    remember({filter: shown.topic || null, skip: shown.skip || null, internal: shown.internal ? 1 : null});
+    remember({view: 'cluster', filter: shown.topic || null, skip: shown.skip || null, internal: shown.internal ? 1 : null});
     stop();
     if (!document.hidden) stop = follow(`/events?${new URLSearchParams({...shown, internal: Number(shown.internal)})}`, draw, onState);
   };
@@ -173,7 +173,7 @@ function overviewPage(query) {
   document.addEventListener('visibilitychange', () => watch({}), {signal: visit.signal});
   watch({});
   return [
-    title('Overview', null, button('create', 'Create a topic', createTopic)), problem,
+    title('Cluster', null, button('create', 'Create a topic', createTopic)), problem,
     h('div', {class: 'glance'}, glance, trafficChart({})), alarm,
     card('Partitions', h('div', {class: 'bar'},
       filterBox('topic', 'Topics whose name contains', shown.topic, topic => watch({topic, skip: 0})),

@@ -82,16 +82,29 @@ function remember(changes) {
   history.replaceState(null, '', addressOf({...Object.fromEntries(new URLSearchParams(location.search)), ...changes}));
 }
 
+/** A table breaks no word, unless it is longer than any of Kafka's own names. */
+const longWords = text => String(text).split(/\s/).some(word => word.length > 40) ? 'long' : '';
 /** A user's text, which cannot turn the direction of the text around it. */
-const named = text => h('bdi', null, text === '' ? '(empty)' : text);
+const named = text => h('bdi', {class: longWords(text) || null}, text === '' ? '(empty)' : text);
 const link = (query, text, isCurrent) => h('a', {href: addressOf(query), 'aria-current': isCurrent ? 'page' : null}, named(text));
 const topicLink = topic => link({topic}, topic);
 const brokerLink = (id, word = 'broker') => link({broker: id}, `${word} ${id}`);
 const partitionLink = row => link({topic: row.topic, partition: row.partition}, `${row.topic}-${row.partition}`);
 const figure = value => h('span', {class: 'number'}, numberText(value));
-const mono = text => h('bdi', {class: 'mono'}, text);
+const mono = text => h('bdi', {class: `mono ${longWords(text)}`}, text);
 const note = (...content) => h('div', {class: 'small quiet'}, ...content);
 const button = (id, text, onclick, kind) => h('button', {id, type: 'button', class: kind, onclick}, text);
+
+/** A button that shows or hides something. `onToggle` gets whether that is to be shown. */
+function disclosure(id, text, onToggle) {
+  const onclick = () => {
+    control.ariaExpanded = control.ariaExpanded === 'false';
+    onToggle?.(control.ariaExpanded === 'true');
+  };
+  const control = h('button', {id, type: 'button', 'aria-expanded': 'false', onclick}, text);
+  return control;
+}
+
 const problemLine = () => h('p', {class: 'problem', role: 'status'});
 const plural = (count, word) => `${numberText(count)} ${word}${count === 1 ? '' : 's'}`;
 
@@ -133,7 +146,7 @@ function table(id, columns, nothing, onSort) {
   const empty = h('p', {class: 'empty', id: `no-${id}`, hidden: true}, nothing);
   const heading = ([label, , , name]) => h('th', {scope: 'col', 'data-sort': onSort && name}, onSort && name ? button(`sort-${name}`, label, () => onSort(name)) : label);
   const grid = h('table', {class: 'stack'}, h('thead', null, h('tr', null, columns.map(heading))), body);
-  const element = h('div', null, grid, empty);
+  const element = h('div', {class: 'sideways'}, grid, empty);
   const row = value => h('tr', null, columns.map(([label, content, kind], at) =>
     at ? h('td', {'data-label': label, class: kind}, h('div', null, content(value))) : h('th', {scope: 'row'}, content(value))));
   element.show = (rows, key = (_, at) => at) => {
@@ -276,8 +289,9 @@ function pairsIn(element, what) {
 /**
  * A modal dialog whose button runs `act`. It stays open with the reason if that throws, and also if it returns false.
  * Resolves to whether it was acted on. One that `destroys` and has no field begins with the focus on Cancel.
+ * The `status` stays in view with the buttons while the content scrolls.
  */
-function dialog(heading, content, verb, act, destroys) {
+function dialog(heading, content, verb, act, destroys, status) {
   return new Promise(resolve => {
     const problem = h('p', {class: 'problem', role: 'alert'});
     const submit = h('button', {type: 'submit', class: destroys ? 'primary danger' : 'primary'}, verb);
@@ -302,8 +316,8 @@ function dialog(heading, content, verb, act, destroys) {
     };
     // A change that is on its way cannot be taken back, so its outcome is waited for.
     const oncancel = event => isBusy && event.preventDefault();
-    const element = h('dialog', {'aria-label': heading, onclose, oncancel}, h('form', {onsubmit},
-      h('h3', null, heading), content, problem,
+    const element = h('dialog', {'aria-label': heading, onclose, oncancel}, h('form', {onsubmit, oninput: () => say(problem, '')},
+      h('h3', null, heading), h('div', {class: 'content'}, content), status, problem,
       h('div', {class: 'bar end'}, button(null, 'Cancel', () => isBusy || element.close()), submit)));
     document.body.append(element);
     element.showModal();

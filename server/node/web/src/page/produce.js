@@ -1,52 +1,96 @@
-// The dialog that writes a record.
+// The dialog that writes a record: a new one, or an earlier one again.
 
-/** Fields that choose the schema of the `part` "key" or "value". `own` is the topic's subject for it, or null. */
-function schemaFields(part, label, own) {
-  const offerFields = () => {
-    const name = subject.value.trim();
-    offer(version, Boolean(name));
-    offer(message, Boolean(name) && (name !== own?.name || own.latest?.type === 'PROTOBUF'));
-  };
-  const subject = input(`new-${part}-subject`, {value: own?.name, placeholder: 'no schema', oninput: offerFields});
-  const version = wholeInput(`new-${part}-version`, {min: 1, placeholder: 'latest'});
-  const message = input(`new-${part}-message`, {placeholder: 'first'});
-  const element = h('div', {class: 'pair'}, field(`${label} subject`, subject), field(`${label} version`, version), field(`${label} message`, message, 'Protobuf'));
-  offerFields();
-  element.chosen = () => version.disabled ? null
-    : {subject: subject.value.trim(), version: numberIn(version), message: (!message.disabled && message.value.trim()) || null};
-  return element;
+/** The console's limit on a request. */
+const MAX_REQUEST_BYTES = 2 << 20;
+/** The record is checked against its schemas after this pause in typing. */
+const CHECK_MS = 400;
+
+/** Why the page does not have the bytes that are needed to send this record again; nothing if it has. */
+function whyNotAgain({key, value, headers, header_count}) {
+  const cut = [['key', key], ['value', value], ...headers.flat().map(each => ['header', each])].find(([, given]) => !isComplete(given));
+  if (cut) return `the console has only the first ${sizeText(fromBase64(cut[1].base64).length)} of a ${cut[0]} of ${sizeText(cut[1].size)}`;
+  if (header_count > headers.length) return `the console has only ${headers.length} of its ${numberText(header_count)} headers`;
+  return headers.some(([name]) => headerName(name) === null) && 'the name of a header is not UTF-8';
 }
 
-async function produce(topic, onWritten) {
-  const {signal} = visit;
-  const own = about.has_schemas ? await call('topic-subjects', {name: topic}, signal).catch(error => ({problem: error.message})) : null;
-  if (signal.aborted || byId('new-value')) return;
-  const [keySchema, valueSchema] = own ? [schemaFields('key', 'Key', own.key), schemaFields('value', 'Value', own.value)] : [];
-  const [key, value, headers] = [input('new-key'), area('new-value', 6), area('new-headers', 2)];
-  const partition = wholeInput('new-partition', {placeholder: 'chosen by key'});
-  const encoding = select('new-encoding', [['text', 'Text'], ['hex', 'Hex']]);
-  const bytes = (element, what, schema) => toBase64(encoding.value === 'hex' && !schema ? fromHex(element.value, what) : utf8(element.value));
-  const write = async () => {
-    const [key_schema, value_schema] = [keySchema?.chosen(), valueSchema?.chosen()];
-    const record = {
-      topic, partition: numberIn(partition), key_schema, value_schema,
-      key: key.value ? bytes(key, 'Key', key_schema) : null, value: value.disabled ? null : bytes(value, 'Value', value_schema),
-      headers: pairsIn(headers, 'Headers').map(([name, text]) => [name, toBase64(utf8(text))]),
-    };
-    const produceIt = async unless_warned => {
-      const {warnings, ...written} = await call('produce', {...record, unless_warned});
-      if ('offset' in written) return onWritten(written);
-      const content = [...warnings.map(text => h('p', null, named(text))), note('Consumers that use the schema registry may fail at this record until they skip it.')];
-      return dialog('Write this record anyway?', content, 'Write it anyway', () => produceIt(false), true);
-    };
-    if (!value.disabled) return produceIt(true);
-    return dialog('Write a tombstone?', h('p', null, 'In a compacted topic, a tombstone deletes all earlier records with its key.'), 'Write the tombstone', () => produceIt(true), true);
+/** The fields of the `part` "key" or "value". `subjects` are the topic's, or null without a registry. */
+function partFields(part, label, subjects, given, tell, options) {
+  const showExample = async () => {
+    try {
+      const {json} = await call('example', schema.chosen());
+      bytes.text.value = indented(json);
+      bytes.text.dispatchEvent(new Event('input', {bubbles: true}));
+    } catch (error) {
+      tell('warn', error.message);
+    }
   };
-  dialog('Produce a record', [
-    own && note('With a subject, enter JSON: it is encoded by that schema.'), own?.problem && h('p', {class: 'problem'}, own.problem),
-    field('Key', key, 'leave empty for no key'), keySchema, field('Value', value), valueSchema,
-    checkbox('new-tombstone', 'Tombstone (null value)', false, isTombstone => { value.disabled = isTombstone; }),
-    field('Headers', headers, 'one per line, as name=value'),
-    h('div', {class: 'pair'}, field('Partition', partition), field(own ? 'Format without a subject' : 'Key and value format', encoding)),
-  ], 'Produce', write);
+  const schema = subjects && schemaFields(part, subjects[part], given?.schema, showExample);
+  const bytes = bytesField(`new-${part}`, label, given, {...options, schema, ...subjects?.[part] && {first: 'schema'}});
+  const element = h('div', {class: 'entry'}, h('div', {class: 'bar'}, h('b', null, label), bytes.format), schema, bytes.text);
+  return {...bytes, element, prepare: () => given === undefined && subjects?.[part] && showExample()};
+}
+
+/** Asks before it writes a tombstone, or a record that consumers may fail at. Gives where it was written, if it was. */
+async function writeRecord(record) {
+  if (utf8(JSON.stringify(record)).length > MAX_REQUEST_BYTES - 100) throw new Error('The console writes records of up to about 1.5 MB. Use highwater produce.');
+  let written = null;
+  const write = async unless_warned => {
+    const {warnings, ...place} = await call('produce', {...record, unless_warned});
+    if ('offset' in place) return written = place;
+    const content = [...warnings.map(text => h('p', null, named(text))), note('Consumers that use the schema registry may fail at this record until they skip it.')];
+    return dialog('Write this record anyway?', content, 'Write it anyway', () => write(false), true);
+  };
+  if (record.value !== null) await write(true);
+  else await dialog('Write a tombstone?', h('p', null, 'In a compacted topic, a tombstone deletes all earlier records with its key.'), 'Write the tombstone', () => write(true), true);
+  return written;
+}
+
+/**
+ * Opens the dialog, with the key, the headers and the value of the record `earlier` if there is one. Gives the partition
+ * and the offset of the record that was written, if one was.
+ */
+async function produce(topic, earlier) {
+  const reason = earlier && whyNotAgain(earlier);
+  if (reason) throw new Error(`This record cannot be sent again from here: ${reason}. Use highwater consume --json and highwater produce --json.`);
+  const {signal} = visit;
+  const subjects = about.has_schemas ? await call('topic-subjects', {name: topic}, signal).catch(error => ({problem: error.message})) : null;
+  const verdict = h('p', {id: 'verdict', role: 'status'});
+  const tell = (kind, text) => say(Object.assign(verdict, {className: `small ${kind}`}), text);
+  const key = partFields('key', 'Key', subjects, earlier?.key, tell, {first: 'null', nullText: 'Null (no key)', emptyIsNull: true});
+  const value = partFields('value', 'Value', subjects, earlier?.value, tell, {rows: 6, nullText: 'Null (tombstone)'});
+  const headers = headerFields(earlier?.headers ?? []);
+  const partition = wholeInput('new-partition', {placeholder: 'by the key', value: earlier?.partition});
+  await Promise.all([key.prepare(), value.prepare()]);
+  if (signal.aborted || byId('new-value')) return null;
+
+  const read = () => {
+    const [[keyBytes, key_schema], [valueBytes, value_schema]] = [key.read(), value.read()];
+    return {topic, partition: numberIn(partition), key: keyBytes, key_schema, value: valueBytes, value_schema, headers: headers.read()};
+  };
+  let edits = 0;
+  const check = async () => {
+    const edit = ++edits;
+    if (earlier && [key, value, headers].every(each => each.isUnchanged())) return tell('info', 'The key, the headers and the value are the same bytes as in the original.');
+    if (verdict.matches('.info, .good')) tell('', '');
+    await pause(CHECK_MS);
+    if (edit !== edits || !content.isConnected) return;
+    try {
+      const record = read();
+      const schemas = [record.key_schema, record.value_schema].filter(Boolean).map(schema => schema.subject);
+      if (!schemas.length || schemas.includes('')) return tell('', '');
+      const {problem, warnings} = await call('check-record', record);
+      if (edit === edits) tell(problem ? 'bad' : warnings.length ? 'warn' : 'good', problem ?? (warnings.join(' ') || `✓ Fits ${schemas.join(' and ')}`));
+    } catch (error) {
+      if (edit === edits) tell('bad', error.message);
+    }
+  };
+  const content = h('div', {class: 'produce', oninput: check, onchange: event => event.target.matches('select') && check()},
+    subjects?.problem && h('p', {class: 'problem'}, subjects.problem), key.element, value.element, headers,
+    h('label', null, h('b', null, 'Partition'), partition));
+  value.text.autofocus = true;
+  if (!verdict.textContent) check();
+  let written = null;
+  const write = async () => Boolean(written = await writeRecord(read()));
+  await dialog(earlier ? `Send ${earlier.partition} @ ${earlier.offset} again` : 'Produce a record', content, 'Produce', write, false, verdict);
+  return written;
 }

@@ -1,4 +1,4 @@
-// The records of a topic, and the page of one record.
+// The records of a topic: where to begin, the search, the live tail, and the calls that read them.
 
 /** A search pauses after so many matches, or after so long. */
 const SEARCH_MATCHES = 50;
@@ -9,10 +9,6 @@ const MAX_ROWS = 500;
 
 const STARTS = [['newest', 'Newest first'], ['oldest', 'Oldest first'], ['offset', 'From an offset'], ['time', 'From a time'], ['tail', 'Live tail']];
 const PLACES = [['anywhere', 'Anywhere'], ['key', 'Key'], ['value', 'Value'], ['headers', 'Headers']];
-const KINDS = {
-  committed: ['good', '✓', 'committed'], aborted: ['bad', '✕', 'aborted'], unstable: ['warn', '▲', 'not stable yet'],
-  'commit marker': ['info', '', 'commit marker'], 'abort marker': ['info', '', 'abort marker'], control: ['info', '', 'control'],
-};
 
 /** A time in the browser's zone, as a datetime-local field takes it; null if no calendar has it. */
 function localTime(ms) {
@@ -29,73 +25,35 @@ function offer(control, isOffered) {
   control.parentElement.hidden = control.disabled = !isOffered;
 }
 
-const recordMarks = record => [KINDS[record.kind] && badge(...KINDS[record.kind]), record.value === null && badge('warn', '', 'tombstone')].filter(Boolean);
-const headerText = ([name, value]) => [name, value].map(each => {
-  const bytes = fromBase64(each?.base64 || '');
-  const isCut = bytes.length < each?.size;
-  return each === null ? 'null' : (textOf(bytes, isCut) ?? hex(bytes)) + (isCut ? '…' : '');
-}).join('=');
-
-const moreHeaders = record => record.header_count > record.headers?.length
-  && note(`and ${plural(record.header_count - record.headers.length, 'more header')}`);
-
-/** The headers of a record in a list. One that the search has found comes first, since it may be none of those sent. */
-function headersView({headers = [], found, header_count}) {
-  const texts = headers.map(headerText);
-  const match = found?.header[1];
-  const at = match === undefined ? -1 : texts.findIndex(text => text.includes(match));
-  const first = at < 0 ? found?.header || [] : texts.splice(at, 1)[0].split(match).flatMap((part, index) => index ? [match, part] : [part]);
-  const more = header_count > headers.length && `and ${numberText(header_count - headers.length)} more`;
-  return h('pre', {class: 'quiet'}, markedParts(first), first.length && texts.length ? ', ' : '', [...texts.map(text => named(text)), more].filter(Boolean).flatMap((each, index) => index ? [', ', each] : [each]));
-}
-
-function recordColumns(topic, keyFormat, format, hasHeaders) {
-  return [
-    ['Partition @ offset', record => link({topic, partition: record.partition, offset: record.offset}, `${record.partition} @ ${record.offset}`)],
-    ['Time', record => h('span', {class: 'number'}, timeText(record.timestamp)), 'whole'],
-    ['Key', record => record.key === undefined ? null : bytesView(record.key, keyFormat, false, record.found?.key), 'key'],
-    ['Value', record => [
-      ...recordMarks(record),
-      record.value === undefined ? null : bytesView(record.value, format, false, record.found?.value),
-      record.error ? h('p', {class: 'problem'}, record.error) : null], 'wide value'],
-    hasHeaders && ['Headers', headersView, 'wide headers'],
-  ].filter(Boolean);
-}
-
-function recordsCard(topic, query) {
+/** `onWritten` is as for `recordView`. */
+function recordsCard(topic, query, onWritten) {
   if (about.no_read) return closed('Records');
   const at = query.has('at') ? Number(query.get('at')) : null;
   const start = select('start', STARTS, query.get('start'), () => offerFields());
   const offset = wholeInput('from-offset', {value: start.value === 'offset' ? at : 0, required: true});
   const time = timeInput('from-time', start.value === 'time' && at !== null ? at : Date.now() - CHART_MS);
   const partition = wholeInput('partition', {placeholder: 'all', value: query.get('partition')});
-  const search = input('search', {type: 'search', value: query.get('search'), placeholder: 'text, or status = FAILED and total > 100'});
+  const search = input('search', {type: 'search', 'aria-label': 'Search', value: query.get('search'), placeholder: 'Search: text, or status = FAILED and total > 100'});
   const matchCase = checkbox('match-case', 'match case', query.get('case') === '1', () => form.requestSubmit());
   const place = select('place', PLACES, query.get('in'));
-  const format = select('format', FORMATS, query.get('format'), () => { remember({format: format.value}); makeTable(); });
-  const keyFormat = select('key-format', FORMATS, query.get('key'), () => { remember({key: keyFormat.value}); makeTable(); });
-  const wrap = checkbox('wrap', 'wrap lines', query.get('wrap') === '1', isOn => { remember({wrap: isOn ? 1 : null}); makeTable(); });
+  const [formatLabels, formats] = formatChoices(query, () => draw());
+  const wrap = checkbox('wrap', 'wrap lines', query.get('wrap') === '1', isOn => { remember({wrap: isOn ? 1 : null}); draw(); });
+  const [columnsButton, columns] = columnChooser(topic, query, () => draw());
   const [problem, status, progress] = [problemLine(), h('span', {id: 'status', class: 'small quiet', role: 'status'}), h('progress', {hidden: true, 'aria-label': 'Progress of the search'})];
   const step = button('step', 'Stop', () => running ? running.abort() : read());
   const more = button('more', 'More', () => running || read());
   const [exportButton, exported] = exportControls(() => ({...asked, cursors: {}}));
   const warning = h('p', {id: 'search-warning', class: 'problem', role: 'status'});
-  const holder = h('div');
-  let rows, records = [], asked, passed = 0, left = 0, found = 0, isInOrder, isFilter, undecoded, drawnLayout, running = null;
+  // New records would push an open one out of sight.
+  const rows = recordTable(topic, formats, () => asked.start === 'tail' && running?.abort(), onWritten);
+  let records = [], asked, passed = 0, left = 0, found = 0, isInOrder, isFilter, undecoded, running = null;
 
   const offerFields = () => { offer(offset, start.value === 'offset'); offer(time, start.value === 'time'); };
-  /** What the columns depend on. */
-  const layout = () => [
-    ...[[keyFormat, 'key'], [format, 'value']].map(([chosen, name]) => chosen.value === 'auto' ? commonFormat(records.map(record => record[name])) : chosen.value),
-    records.some(record => record.header_count),
-  ];
-  const draw = () => String(layout()) === String(drawnLayout) ? rows.show(records, record => `${record.partition}/${record.offset}`) : makeTable();
-  const makeTable = () => {
-    drawnLayout = layout();
+  const draw = () => {
     // A record has one line, unless that would hide a match or the layout of JSON.
-    holder.className = wrap.control.checked || asked.search || format.value === 'json' ? '' : 'lines';
-    holder.replaceChildren(rows = table('records', recordColumns(topic, ...drawnLayout), 'No records found.'));
-    if (records.length) draw();
+    rows.classList.toggle('lines', !(wrap.control.checked || asked.search || formats()[1] === 'json'));
+    rows.show(records, columns.chosen, Boolean(asked.cursors) && (asked.start === 'tail' || !left));
+    columns.offer(records);
   };
   const tell = state => {
     const isTail = asked.start === 'tail';
@@ -132,7 +90,7 @@ function recordsCard(topic, query) {
         say(problem, problems.length ? `${plural(problems.length, 'partition')} could not be read. Partition ${problems[0].join(': ')}` : '');
         records = isTail ? [...answer.records, ...records].slice(0, MAX_ROWS) : [...records, ...answer.records].slice(-MAX_ROWS);
         [found, passed, left] = [found + answer.records.length, passed + answer.passed, answer.left + (isTail ? left : 0)];
-        if (records.length || isTail || !left) draw();
+        draw();
         const isEnough = found - before >= (asked.search ? SEARCH_MATCHES : 1) || Date.now() - began >= SEARCH_MS;
         if (!isTail && (isEnough || !left || !answer.passed)) break;
         tell(doing);
@@ -163,58 +121,19 @@ function recordsCard(topic, query) {
     [records, passed, left, found, isInOrder, undecoded] = [[], 0, 0, 0, true, null];
     say(problem, '');
     say(warning, '');
-    makeTable();
+    draw();
     read();
   };
+  const options = [field('Look in', place), matchCase, field('Start', start), field('Offset', offset), field('Time', time), field('Partition', partition)];
   const form = h('form', {class: 'controls', onsubmit: begin},
-    field('Start', start), field('Offset', offset), field('Time', time), field('Partition', partition),
-    field('Search', search), field('Look in', place), matchCase,
-    h('button', {id: 'show', type: 'submit', class: 'primary'}, 'Show'));
+    search, options, h('button', {id: 'show', type: 'submit', class: 'primary'}, 'Show'), disclosure('options', 'Options'));
+  const display = h('div', {class: 'bar push'}, formatLabels, wrap, exportButton, columnsButton);
+  // A phone shows these on demand.
+  for (const option of [...options, display]) option.classList.add('option');
   offerFields();
   begin();
-  const display = h('div', {class: 'bar push'}, h('label', {class: 'small'}, 'Keys', keyFormat), h('label', {class: 'small'}, 'Values', format), wrap, exportButton);
-  const element = h('section', {class: 'card records', 'aria-label': 'Records'}, form, h('div', {class: 'bar progress'}, step, progress, status, display), problem, warning, exported, holder, more);
+  const element = h('section', {class: 'card records', 'aria-label': 'Records'},
+    form, h('div', {class: 'bar progress'}, step, progress, status, rows.schemas, display), columns, problem, warning, exported, rows, more);
   element.refresh = () => asked.start === 'tail' || begin();
   return element;
-}
-
-function recordPage(query) {
-  const address = {topic: query.get('topic'), partition: Number(query.get('partition')), offset: Number(query.get('offset'))};
-  const heading = title('Record', `${address.topic}-${address.partition} @ ${address.offset}`);
-  if (about.no_read) return [heading, closed('Record')];
-  const [facts, problem, fields] = [tiles(), problemLine(), h('div', {class: 'sections'})];
-  const format = select('format', FORMATS, query.get('format'), () => { remember({format: format.value}); draw(); });
-  const keyFormat = select('key-format', FORMATS, query.get('key'), () => { remember({key: keyFormat.value}); draw(); });
-  let record;
-  const download = async part => {
-    try {
-      const blob = await (await send('download', {...address, key: part === 'key'})).blob();
-      saveFile(blob, `${address.topic}-${address.partition}-${address.offset}.${part}`);
-    } catch (error) {
-      say(problem, error.message);
-    }
-  };
-  const part = (name, label) => card(label, record[name]?.size ? button(`download-${name}`, `Download ${sizeText(record[name].size)}`, () => download(name)) : null,
-    h('div', {id: name}, bytesView(record[name], (name === 'key' ? keyFormat : format).value, true)));
-  const draw = () => {
-    if (!record?.headers) return;
-    const headers = table('headers', [['Name', ([name]) => bytesView(name, 'auto')], ['Value', ([, value]) => bytesView(value, ['text', 'hex'].includes(format.value) ? format.value : 'auto')]], 'No headers.');
-    headers.show(record.headers);
-    fields.replaceChildren(part('key', 'Key'), part('value', 'Value'), card('Headers', null, headers, moreHeaders(record)));
-  };
-  call('record', address, visit.signal).then(answer => {
-    record = answer;
-    say(problem, record.error || '');
-    const marks = recordMarks(record);
-    facts.show([
-      ['Time', h('small', null, timeText(record.timestamp)), record.timestamp_type],
-      marks.length && ['Kind', marks],
-      ['Producer', record.producer_id ?? 'none', record.producer_id && `epoch ${record.producer_epoch}`],
-      ['Leader epoch', numberText(record.leader_epoch)],
-      ['Compression', record.compression ?? 'unknown'],
-    ]);
-    draw();
-  }, error => say(problem, error.message));
-  const from = {topic: address.topic, partition: address.partition, start: 'offset', at: address.offset};
-  return [heading, h('div', {class: 'bar'}, topicLink(address.topic), link(from, 'Browse from this record'), h('label', {class: 'small push'}, 'Key', keyFormat), h('label', {class: 'small'}, 'Value', format)), problem, facts, fields];
 }

@@ -3,6 +3,9 @@
 /** Each look asks the leaders of all topics shown. */
 const TOPICS_POLL_MS = 5000;
 
+/** A page beyond the last partition, so that no broker is asked for offsets that are not shown. */
+const NO_PARTITIONS = 2 ** 31;
+
 const readersView = ({readers, reader_count}) => readers.length
   ? [...readers.map(group => h('div', null, link({group}, group))), reader_count > readers.length && note(`and ${numberText(reader_count - readers.length)} more`)]
   : h('span', {class: 'quiet'}, reader_count === 0 ? 'none' : '–');
@@ -23,13 +26,14 @@ function topicPage(query) {
   const name = query.get('topic');
   const tabs = [['records', 'Records'], ['partitions', 'Partitions'], ['settings', 'Settings']];
   const [tab] = tabs.find(([id]) => id === query.get('tab')) || tabs[about.no_read ? 1 : 0];
-  const [glance, problem, done] = [tiles(), problemLine(), h('p', {id: 'done', class: 'done', role: 'status'})];
+  const [glance, problem, done] = [tiles(), problemLine(), writtenLine(name)];
   let topic = null, content;
+  const onWritten = written => {
+    content.refresh?.();
+    done.show(written);
+  };
   const actions = [
-    button('produce', 'Produce a record', () => produce(name, written => {
-      done.replaceChildren('Written: ', link({topic: name, ...written}, `partition ${written.partition}, offset ${written.offset}`));
-      content.refresh?.();
-    })),
+    button('produce', 'Produce a record', () => produce(name).then(written => written && onWritten(written))),
     button('add-partitions', 'Add partitions', async () => await addPartitions(topic) && go({topic: name, tab: 'partitions'})),
     button('delete', 'Delete the topic', () => deleteTopic(topic), 'danger'),
   ];
@@ -48,9 +52,8 @@ function topicPage(query) {
   if (tab === 'partitions') {
     content = list('Partitions', 'topic', partitionColumnsWithStart, 'No partitions found.', {id: 'partitions', of: name, draw, problem});
   } else {
-    // Beyond the last partition, so that no broker is asked for offsets that are not shown.
-    poll('topic', {name, skip: 2 ** 31}, draw, problem);
-    content = tab === 'records' ? recordsCard(name, query) : settingsCard({topic: name}, !about.no_write && ((row, all) => changeSetting(topic, row, all)));
+    poll('topic', {name, skip: NO_PARTITIONS}, draw, problem);
+    content = tab === 'records' ? recordsCard(name, query, onWritten) : settingsCard({topic: name}, !about.no_write && ((row, all) => changeSetting(topic, row, all)));
     content.classList.add('fixed');
   }
   return [

@@ -14,6 +14,7 @@ mod decode;
 mod defaults;
 mod encode;
 mod error;
+mod example;
 mod logical;
 mod parse;
 mod print;

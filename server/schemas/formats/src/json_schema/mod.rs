@@ -3,6 +3,7 @@
 
 mod compatibility;
 mod error;
+mod example;
 mod graph;
 mod keywords;
 mod load;
@@ -74,6 +75,10 @@ impl Schema {
         let mut patterns = self.patterns.lock().unwrap_or_else(PoisonError::into_inner);
         validation::validate(self.root(), &value, &mut patterns, Work::for_record(json))?;
         Ok(value.to_string().into_bytes())
+    }
+
+    pub(crate) fn example(&self) -> Option<Json> {
+        example::record(self.root())
     }
 
     fn root(&self) -> Part<'_> {

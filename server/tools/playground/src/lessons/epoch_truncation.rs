@@ -7,7 +7,7 @@ const RECORD: &str = "m2";
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "epoch-truncation",
-    title: "Leader epochs save m2",
+    title: "Two crashes, no record lost",
     about: "Before Kafka 0.11 a follower that came back truncated its log at its high watermark, and a record that both replicas \
             had could vanish. Two replicas, B1 and B2, and the record m2: watch it through two crashes.",
     lag_ms: 120_000,

@@ -176,7 +176,7 @@ function producedItem(row) {
 }
 
 const eventKinds = {
-  control: ['', '▸'], leader: ['info', '★'], isr: ['good', '◉'], 'high watermark': ['good', '≈'],
+  control: ['', '▸'], leader: ['info', '★'], follower: ['', '↳'], isr: ['good', '◉'], 'high watermark': ['good', '≈'],
   fenced: ['warn', '⊘'], truncated: ['bad', '✂'], refused: ['bad', '✕'],
 };
 

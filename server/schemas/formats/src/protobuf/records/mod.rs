@@ -5,6 +5,7 @@
 
 mod decode;
 mod encode;
+mod example;
 mod path;
 mod scalars;
 mod well_known;
@@ -61,12 +62,20 @@ impl Schema {
 
     pub(crate) fn encode(&self, json: &str, name: Option<&str>) -> Result<Vec<u8>> {
         let file = &self.files[0];
-        let first = file.message_type.first().map(|message| message.name());
-        let kind = self.message(name.or(first).ok_or(Error::NoMessages)?)?;
+        let kind = self.message_or_first(name)?;
         let path = path::write(file, kind.full_name());
         let mut data = path.ok_or_else(|| Error::ImportedMessage(kind.full_name().into()))?;
         data.extend(encode::message(&kind, &Json::parse(json)?, 0)?);
         Ok(data)
+    }
+
+    pub(crate) fn example(&self, name: Option<&str>) -> Result<Option<Json>> {
+        Ok(example::record(&self.message_or_first(name)?))
+    }
+
+    fn message_or_first(&self, name: Option<&str>) -> Result<MessageDescriptor> {
+        let first = self.files[0].message_type.first().map(|it| it.name());
+        self.message(name.or(first).ok_or(Error::NoMessages)?)
     }
 
     /// A message by its name with or without the package.

@@ -123,6 +123,23 @@ async function checkContrast(page, where) {
   seen(`${where} can be read`);
 }
 
+/** No word of a name or an error code in a table or a badge is broken across lines. */
+async function checkWholeWords(page, where) {
+  const broken = await page.evaluate(() => {
+    const [found, range, texts] = [[], new Range(), document.createTreeWalker(document.querySelector('main'), NodeFilter.SHOW_TEXT)];
+    for (let text; (text = texts.nextNode());) {
+      if (!text.parentElement.closest('td, th, .badge') || text.parentElement.closest('pre, .long')) continue;
+      for (const {0: word, index} of text.data.matchAll(/\w+(:[a-z]+)?/gi)) {
+        range.setStart(text, index);
+        range.setEnd(text, index + word.length);
+        if (new Set([...range.getClientRects()].map(line => line.top)).size > 1) found.push(word);
+      }
+    }
+    return found;
+  });
+  check(broken.length === 0, `${where}: broken across lines: ${broken.join(', ')}`);
+}
+
 async function screenshot(page, name) {
   if (!screenshots) return;
   fs.mkdirSync(screenshots, {recursive: true});
@@ -154,4 +171,4 @@ const run = scenario => inBrowser(scenario).then(() => console.log('done'), erro
   process.exit(1);
 });
 
-module.exports = {DESKTOP, LAPTOP, PHONE, check, checkAccess, checkContrast, click, close, open, run, screenshot, seen, shows, until};
+module.exports = {DESKTOP, LAPTOP, PHONE, check, checkAccess, checkContrast, checkWholeWords, click, close, open, run, screenshot, seen, shows, until};

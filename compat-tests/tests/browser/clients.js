@@ -1,7 +1,7 @@
 // The pages about clients: `node clients.js URL URL_AT_LEVEL_OVERVIEW BINARY BOOTSTRAP PRODUCER_ID`.
 'use strict';
 const {execFileSync, spawn, spawnSync} = require('node:child_process');
-const {DESKTOP, PHONE, check, checkAccess, checkContrast, click, close, open, run, screenshot, shows, until} = require('./browser');
+const {DESKTOP, PHONE, check, checkAccess, checkContrast, checkWholeWords, click, close, open, run, screenshot, shows, until} = require('./browser');
 
 const [url, overviewUrl, binary, bootstrap, producerId] = process.argv.slice(2);
 
@@ -27,6 +27,10 @@ async function scenario(browser) {
     await shows(page, '#findings', JSON.stringify(producerId), 'auto.offset.reset');
     await shows(page, '#clients', 'billing-app', 'librdkafka', 'User:ANONYMOUS', '127.0.0.1', producerId, 'INVALID_RECORD');
     await look(page, name);
+    for (const width of [400, 800, view.width]) {
+      await page.setViewport({...view, width});
+      await checkWholeWords(page, `the clients at ${width}`);
+    }
     writeWithoutKey();
     await click(page, '#findings a[href="?topic=prices"]');
     await shows(page, '#findings', 'have no key');

@@ -3,10 +3,10 @@
 'use strict';
 const {execFileSync, spawn} = require('node:child_process');
 const {DESKTOP, LAPTOP, PHONE, check, checkAccess, checkContrast, close, open, run, screenshot, seen, shows, until} = require('./browser');
+const {choose, fill, press, submit} = require('./keyboard');
 
 const [url, binary, bootstrap, brokers, scenario] = process.argv.slice(2);
 const MARKUP = '<img src=x onerror=window.hacked=1>/?&#"';
-const MAX_TABS = 400;
 
 const tool = (name, args, input) => execFileSync(binary, [name, '--bootstrap-server', bootstrap, ...args], {input, encoding: 'utf8', stdio: 'pipe'});
 
@@ -14,39 +14,7 @@ const tool = (name, args, input) => execFileSync(binary, [name, '--bootstrap-ser
 const lists = (page, ...rows) => until(page, `the records ${rows.join(', ')}`, rows =>
   rows.every((row, at) => document.querySelectorAll('#records th')[at]?.textContent === row), rows);
 
-/** Presses Tab until the focus is on the element, which must have `text` if that is given. */
-async function tabTo(page, selector, text) {
-  await page.waitForSelector(selector, {visible: true});
-  for (let presses = 0; presses < MAX_TABS; presses++) {
-    const isThere = await page.evaluate((selector, text) =>
-      document.activeElement.matches(selector) && (!text || document.activeElement.textContent === text), selector, text);
-    if (isThere) return;
-    await page.keyboard.press('Tab');
-  }
-  throw new Error(`the keyboard does not reach ${selector} ${text || ''}`);
-}
-
-async function press(page, selector, text, key = 'Enter') {
-  await tabTo(page, selector, text);
-  await page.keyboard.press(key);
-}
-
-async function fill(page, selector, text) {
-  await tabTo(page, selector);
-  await page.$eval(selector, element => element.select());
-  await page.keyboard.press('Backspace');
-  await page.keyboard.type(text);
-}
-
-async function choose(page, selector, value) {
-  await tabTo(page, selector);
-  const steps = await page.$eval(selector, (select, value) => [...select.options].findIndex(option => option.value === value) - select.selectedIndex, value);
-  for (let step = 0; step < Math.abs(steps); step++) await page.keyboard.press(steps > 0 ? 'ArrowDown' : 'ArrowUp');
-  check(await page.$eval(selector, select => select.value) === value, `${selector} has no ${value}`);
-}
-
 const visit = (page, query) => page.goto(`${url}?${new URLSearchParams(query)}`, {waitUntil: 'domcontentloaded'});
-const submit = page => press(page, 'dialog:last-of-type button[type=submit]');
 
 /** The page as it is now: light, dark and at a phone's width. No user's text has become an element. */
 async function look(page, name) {
@@ -99,6 +67,9 @@ async function exportedRecords(page) {
 
 async function overview(page) {
   await shows(page, '#views', 'OverviewTopicsGroups');
+  await shows(page, '#groups', MARKUP);
+  await look(page, 'first');
+  await press(page, '#views a', 'Cluster');
   await shows(page, '#tiles', `Brokers active${brokers} of ${brokers}`, 'Topics6 and 2 internal', 'Partitions8 and ');
   await shows(page, '#controllers', brokers === '1' ? 'inside this process' : '127.0.0.1:');
   await shows(page, '#groups', MARKUP);
@@ -116,7 +87,7 @@ async function overview(page) {
   check(!(await page.content()).includes('hunter2'), 'a secret is shown');
   await look(page, 'broker');
   await page.goBack();
-  await shows(page, 'h2', 'Overview');
+  await shows(page, 'h2', 'Cluster');
 }
 
 async function records(page) {
@@ -194,25 +165,27 @@ async function oddRecords(page) {
   }
   await choose(page, '#key-format', 'hex');
   await shows(page, '#records', '67 6f 6e 65');
-  await press(page, '#records a');
-  await shows(page, '#tiles', 'tombstone');
+  await press(page, '#records .open');
+  await press(page, '.opened a', 'Link to this record');
+  await shows(page, 'h2', 'Record odd-0 @ 1');
+  await shows(page, '.record', 'tombstone');
 
   await visit(page, {topic: 'odd', partition: 0, offset: 0});
-  await shows(page, '#headers', `name ${MARKUP}`, `header ${MARKUP}`);
+  await shows(page, '.part-headers', `name ${MARKUP}`, `header ${MARKUP}`);
   await look(page, 'markup');
   await visit(page, {topic: 'odd', partition: 0, offset: 3});
-  await shows(page, '#value', 'schema id 258', '{\n  "id": 9007199254740993\n}');
+  await shows(page, '.part-value', 'schema id 258', '{\n  "id": 9007199254740993\n}');
   await look(page, 'record');
   await choose(page, '#format', 'hex');
-  await shows(page, '#value', '000000  00 00 00 01 02 7b');
+  await shows(page, '.part-value', '000000  00 00 00 01 02 7b');
   await look(page, 'hex');
   await visit(page, {topic: 'odd', partition: 0, offset: 4});
-  await shows(page, '#value .marks', 'first 1.0 MiB of 9.5 MiB');
+  await shows(page, '.part-value .marks', 'first 1.0 MiB of 9.5 MiB');
   await page.evaluate(() => {
     URL.createObjectURL = blob => { window.saved = blob; return '#'; };
     HTMLAnchorElement.prototype.click = () => {};
   });
-  await press(page, '#download-value');
+  await press(page, '.part-value .download');
   await until(page, 'the whole value', async () => window.saved?.size === 10_000_000 && await window.saved.slice(-7).text() === 'the end');
   await visit(page, {topic: 'odd', partition: 0, offset: 10});
   await refused(page, '.problem', 'There is no record at offset 10');
@@ -270,7 +243,7 @@ async function realRecords(page) {
   await choose(page, '#format', 'integer');
   await shows(page, '#records', 'Long-4600145544382251008', 'not Integer');
   await visit(page, {topic: 'typed', partition: 0, offset: 3});
-  await shows(page, '#value', '1: 150\n2: "tea"\n3: {\n  1: -1\n  2: 0.25\n}');
+  await shows(page, '.part-value', '1: 150\n2: "tea"\n3: {\n  1: -1\n  2: 0.25\n}');
 }
 
 async function manyRecords(page) {
@@ -450,15 +423,17 @@ async function changes(page) {
   await press(page, '#produce');
   await fill(page, '#new-key', MARKUP);
   await fill(page, '#new-value', 'grüß\ndich');
-  await fill(page, '#new-headers', 'trace=a=b');
+  await press(page, '#add-header');
+  await fill(page, '#new-header-0-name', 'trace');
+  await fill(page, '#new-header-0', 'a=b');
   await look(page, 'produce');
   await submit(page);
   await shows(page, '#done', 'offset 1');
   await shows(page, '#records', 'grüß\ndich', 'trace=a=b');
   await press(page, '#produce');
   await fill(page, '#new-key', Buffer.from(MARKUP).toString('hex'));
-  await press(page, '#new-tombstone', null, 'Space');
-  await choose(page, '#new-encoding', 'hex');
+  await choose(page, '#new-key-format', 'hex');
+  await choose(page, '#new-value-format', 'null');
   await submit(page);
   await shows(page, 'dialog h3', 'Write a tombstone?');
   await submit(page);
@@ -504,21 +479,22 @@ async function changes(page) {
 async function decodedRecords(page) {
   await visit(page, {topic: 'orders', start: 'oldest'});
   const expected = [
-    ['schema id 2"ab"', `schema id 1{"note":${JSON.stringify(MARKUP)},"total":10}`], ['schema id 1{"note":"by header","total":20}', 'and 26 more'],
-    ['KiB{"note":"a long note.'], ['schema id 4{"price":{"cents":99}}'], ['schema id 5{"total":'], ['03 e7 ff feNot decoded'], ['01 7e ffNot decoded'],
+    ['"ab"', `orders-value v1{"note":${JSON.stringify(MARKUP)},"total":10}`], ['orders-value v1{"note":"by header","total":20}', 'and 26 more'],
+    ['KiB{"note":"a long note.'], ['bills v1{"price":{"cents":99}}'], [`${MARKUP} v1{"total":`], ['03 e7 ff feNot decoded'], ['01 7e ffNot decoded'],
   ];
   for (const [at, parts] of expected.entries()) await shows(page, `#records tr:nth-child(${at + 1})`, ...parts);
+  await shows(page, '#shared-schemas', 'Keys: orders-key v1');
   await look(page, 'decoded');
   await visit(page, {topic: 'orders', search: 'total > 15 or price.cents = 99'});
   await shows(page, '#records mark', '400\n99\n300\n20');
   await shows(page, '#status', '4 found', 'searched only as bytes');
   await screenshot(page, 'decoded-filter');
   await visit(page, {topic: 'orders', search: '"ab"', in: 'key'});
-  await press(page, '#records a', '0 @ 0');
-  await shows(page, '#value', 'schema id 1', '\n  "total": 10\n}');
+  await press(page, '#records .open', '0 @ 0');
+  await shows(page, '.part-value', 'orders-value v1', '\n  "total": 10\n}');
   await screenshot(page, 'decoded-record');
   await choose(page, '#key-format', 'hex');
-  await shows(page, '#key', '00 00 00 00 02 04 61 62');
+  await shows(page, '.part-key', '00 00 00 00 02 04 61 62');
   const saved = await page.evaluate(async () => (await send('download', {topic: 'orders', partition: 0, offset: 0, key: true})).text());
   check(saved === '\0\0\0\0\x02\x04ab', 'the download is not the raw key');
 
@@ -545,18 +521,19 @@ async function writingBySchema(page) {
   await refused(page, 'dialog .problem', 'The value cannot be encoded by orders-value');
   await look(page, 'produce-by-schema');
   await write({value: '{"note": "typed", "total": 9007199254740993}', 'value-version': '1'});
-  await shows(page, '#records tr:first-child', '0 @ 8', 'schema id 2"k"', 'schema id 1{"note":"typed","total":9007199254740993}');
+  await shows(page, '#records tr:first-child', '0 @ 8', '"k"', 'orders-value v1{"note":"typed","total":9007199254740993}');
 
   await press(page, '#produce');
-  await write({value: '{"note": "plain"}', 'value-subject': ''});
+  await choose(page, '#new-value-format', 'text');
+  await write({value: '{"note": "plain"}'});
   await shows(page, 'dialog:last-of-type', 'The value has no schema, but the subject orders-value exists');
   await look(page, 'produce-warning');
   await submit(page);
   await shows(page, '#records tr:first-child', '0 @ 9', 'no schema{"note": "plain"}');
   check(await page.$eval('#records', rows => rows.textContent.split('▲no schema').length) === 2, 'a record with a schema is marked');
   await look(page, 'no-schema');
-  await press(page, '#records a', '0 @ 9');
-  await shows(page, '#value', 'expect a schema of orders-value');
+  await press(page, '#records .open', '0 @ 9');
+  await shows(page, '.part-value', 'expect a schema of orders-value');
 
   await visit(page, {topic: 'tickets'});
   await press(page, '#produce');
@@ -565,7 +542,8 @@ async function writingBySchema(page) {
   await press(page, 'dialog:last-of-type button', 'Cancel');
   await until(page, 'one dialog', () => document.querySelectorAll('dialog').length === 1);
   await write({value: '{"price": {"cents": 5}}', 'value-subject': 'bills', 'value-message': 'Bill'});
-  await shows(page, '#records tr:first-child', '0 @ 0', 'schema id 4{"price":{"cents":5}}');
+  await shows(page, '#records tr:first-child', '0 @ 0', '{"price":{"cents":5}}');
+  await shows(page, '#shared-schemas', 'Values: bills v1');
   const [bill] = await exported(page, 'Exported 1 record');
   check(bill.value.price.cents === 5 && bill.value_schema_id === 4, 'the export is not decoded');
 }

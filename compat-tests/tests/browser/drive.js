@@ -1,6 +1,6 @@
 // The playground and its consoles: `node drive.js SCENARIO URL CONSOLE_URL`.
 'use strict';
-const {DESKTOP, LAPTOP, PHONE, check, checkAccess, checkContrast, click, close, open, run, screenshot, seen, shows, until} = require('./browser');
+const {DESKTOP, LAPTOP, PHONE, check, checkAccess, checkContrast, checkWholeWords, click, close, open, run, screenshot, seen, shows, until} = require('./browser');
 
 const [scenario, url, consoleUrl] = process.argv.slice(2);
 
@@ -44,7 +44,7 @@ const scenarios = {
   async console(browser) {
     const playground = await open(browser, url);
     await control(playground, {do: 'produce', count: 5});
-    const page = await open(browser, consoleUrl);
+    const page = await open(browser, `${consoleUrl}?view=cluster`);
     await until(page, 'three brokers', () => document.querySelectorAll('#brokers tr').length === 3
       && document.getElementById('brokers').textContent.split('✓').length === 4);
     await until(page, 'a controller', () => document.getElementById('controllers').textContent.includes('active'));
@@ -94,11 +94,13 @@ const scenarios = {
     });
     await until(page, 'both epochs in the events', () => document.getElementById('events').textContent.includes('Leader epoch: 0 → 1.'));
     await until(page, 'two in sync', isrIs, '2, 3');
+    await shows(page, '#events li', 'followerBroker 3 follows broker 2');
     await click(page, '[aria-label="Kill broker 3"]');
     await until(page, 'one in sync', isrIs, '2');
     await click(page, '#produce-1');
     await until(page, 'the refusal', () => document.querySelector('#produced .refused')?.textContent.includes('NOT_ENOUGH_REPLICAS'));
     await checkAboveTheFold(page, ...PRODUCE_AND_NARRATION, '#produced li');
+    await checkWholeWords(page, 'the refusal');
     await page.select('#min-isr', '1');
     await until(page, 'min.insync.replicas set', () => document.getElementById('events').textContent.includes('min.insync.replicas is 1.'));
     await click(page, '#produce-1');
@@ -144,7 +146,7 @@ const scenarios = {
     const phone = await open(browser, url, PHONE);
     await until(phone, 'records on a phone', () => document.querySelectorAll('.record.in').length > 0);
     await checkAccess(phone, 'the playground on a phone');
-    await phone.$eval('.stage', element => element.scrollIntoView());
+    await checkAboveTheFold(phone, '.lane .who', '.lane .log');
     await screenshot(phone, 'playground-phone');
     await close(phone);
   },

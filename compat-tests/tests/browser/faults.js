@@ -7,12 +7,12 @@ const [scenario, ...args] = process.argv.slice(2);
 const PAGES = [
   {view: 'topics'}, {topic: 'orders'}, {topic: 'orders', tab: 'partitions'}, {topic: 'orders', tab: 'settings'},
   {topic: 'orders', partition: 0, offset: 0}, {view: 'groups'}, {group: 'billing'}, {broker: 2},
-  {view: 'transactions'}, {transaction: 'payments'}, {view: 'security'}, {},
+  {view: 'transactions'}, {transaction: 'payments'}, {view: 'security'}, {}, {view: 'cluster'},
 ];
 
 const goTo = (page, query) => page.evaluate(query => go(query), query);
 
-/** Every page has these sentences on its first screen. The overview stays open. */
+/** Every page has these sentences on its first screen. The page of the cluster stays open. */
 async function everyPageSays(page, name, ...parts) {
   for (const query of PAGES) {
     await goTo(page, query);
@@ -66,7 +66,7 @@ const scenarios = {
     };
     const page = await open(browser, ready.console_urls[0], LAPTOP);
     const allIsWell = async () => {
-      await goTo(page, {});
+      await goTo(page, {view: 'cluster'});
       await until(page, 'nothing wrong', () => document.getElementById('health').children.length === 0 && document.getElementById('state').textContent === '● live');
       await shows(page, '#tiles', 'Brokers active3 of 3', 'Under-replicated✓none', 'Offline✓none');
     };

@@ -10,5 +10,6 @@ mod faults;
 mod pages;
 mod playground;
 mod schemas;
+mod shop;
 mod streams;
 mod support;

@@ -11,7 +11,7 @@ use crate::process::{highwater, reserve_port, stderr, tool};
 
 const AUTHORIZER: &str =
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-const READS: [&str; 14] = [
+const READS: [&str; 15] = [
     "members",
     "settings",
     "log-dirs",
@@ -26,8 +26,10 @@ const READS: [&str; 14] = [
     "schema",
     "export",
     "topic-subjects",
+    "example",
 ];
-const WRITES: [&str; 7] = [
+const WRITES: [&str; 8] = [
+    "check-record",
     "alter-topic",
     "add-partitions",
     "produce",
@@ -476,8 +478,8 @@ fn a_wrong_change_is_refused_with_its_cause_and_a_right_one_is_logged() {
         (
             "produce",
             json!({"topic": "__consumer_offsets", "key": ""}),
-            409,
-            "INVALID_TOPIC_EXCEPTION",
+            400,
+            "This topic is internal",
         ),
         (
             "create-topic",

@@ -59,7 +59,8 @@ async function produce(topic, earlier) {
   const key = partFields('key', 'Key', subjects, earlier?.key, tell, {first: 'null', nullText: 'Null (no key)', emptyIsNull: true});
   const value = partFields('value', 'Value', subjects, earlier?.value, tell, {rows: 6, nullText: 'Null (tombstone)'});
   const headers = headerFields(earlier?.headers ?? []);
-  const partition = wholeInput('new-partition', {placeholder: 'by the key', value: earlier?.partition});
+  let isPartitionChosen = false;
+  const partition = wholeInput('new-partition', {placeholder: 'by the key', oninput: () => { isPartitionChosen = true; }});
   await Promise.all([key.prepare(), value.prepare()]);
   if (signal.aborted || byId('new-value')) return null;
 
@@ -70,6 +71,8 @@ async function produce(topic, earlier) {
   let edits = 0;
   const check = async () => {
     const edit = ++edits;
+    // Another key belongs to another partition.
+    if (earlier && !isPartitionChosen) partition.value = key.isUnchanged() ? earlier.partition : '';
     if (earlier && [key, value, headers].every(each => each.isUnchanged())) return tell('info', 'The key, the headers and the value are the same bytes as in the original.');
     if (verdict.matches('.info, .good')) tell('', '');
     await pause(CHECK_MS);

@@ -29,6 +29,7 @@ function copyButton(what, text, problem) {
 const definitions = (className, pairs) => h('dl', {class: className}, pairs.filter(Boolean).flatMap(([name, value]) => [h('dt', null, name), h('dd', null, value)]));
 
 const recordFacts = record => definitions('facts small', [
+  record.key === null && ['Key', 'null'],
   ['Time', [h('span', {class: 'number'}, timeText(record.timestamp)), ` ${record.timestamp_type}`]],
   record.producer_id && ['Producer', `${record.producer_id}, epoch ${record.producer_epoch}`],
   ['Leader epoch', numberText(record.leader_epoch)],
@@ -75,7 +76,7 @@ function recordView(address, formats, onWritten, links) {
     const marks = recordMarks(record);
     content.replaceChildren(headers ? part('value', 'Value', format) : '', h('div', {class: 'beside'},
       h('div', {class: 'bar'}, headers && !about.no_write && button(null, 'Send again', sendAgain, 'primary change again'), marks, links),
-      headers && part('key', 'Key', keyFormat),
+      record.key && part('key', 'Key', keyFormat),
       header_count > 0 && section('headers', 'Headers', null,
         definitions('headers', headers.map(([name, value]) => [bytesView(name, 'text'), bytesView(value, headerFormat)])),
         header_count > headers.length && note(`and ${plural(header_count - headers.length, 'more header')}`)),

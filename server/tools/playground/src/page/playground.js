@@ -60,7 +60,7 @@ function tools({id, process, console, isolated, slow}) {
     down ? null : process === 'frozen' ? tool('Thaw', id, {do: 'thaw', broker: id}) : tool('Freeze', id, {do: 'freeze', broker: id}),
     isolated ? tool('Reconnect', id, {do: 'reconnect', broker: id}) : down ? null : tool('Cut off', id, {do: 'isolate', broker: id}),
     down ? null : tool(slow ? 'Quicken' : 'Slow', id, {do: 'slow', broker: id, slow: !slow}),
-    process === 'running' ? h('a', {href: `http://127.0.0.1:${console}/`, target: '_blank', rel: 'noopener', 'aria-label': `Console of broker ${id}`}, 'Console') : null);
+    process === 'running' ? h('a', {href: `http://127.0.0.1:${console}/?view=cluster`, target: '_blank', rel: 'noopener', 'aria-label': `Console of broker ${id}`}, 'Console') : null);
 }
 
 function who({broker, isolated, cuts, slow}) {

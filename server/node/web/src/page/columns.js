@@ -38,12 +38,15 @@ function addPaths(paths, text, start = text.search(/\S/), parent = '', depth = 0
 }
 
 /** The beginning of the JSON at `path`, '' if there is no such field, or undefined if the text is cut off too early to tell. */
-function fieldAt({text, isCut}, path) {
+function fieldAt(json, path) {
+  const {text, isCut} = json;
+  // The columns of a record share one pass over each object.
+  const membersIn = ({start, path}) => (json.members ??= {})[start] ??= pathsIn(text, start, path);
   let member = {start: text.search(/\S/), path: ''};
   for (let depth = 0; member && member.path !== path; depth++) {
     const isOnTheWay = each => path.startsWith(each.path) && /^($|[.[])/.test(path.slice(each.path.length));
     const isWhole = !isCut || member.end !== undefined;
-    member = hasMembers(text, member.start) && depth <= MAX_INDENT && pathsIn(text, member.start, member.path).find(isOnTheWay);
+    member = hasMembers(text, member.start) && depth <= MAX_INDENT && membersIn(member).find(isOnTheWay);
     if (!member) return isWhole ? '' : undefined;
   }
   const json = text.slice(member.start, member.end);

@@ -81,7 +81,7 @@ const groupColumns = [
   ['Type', row => row.type, 'whole'],
   ['State', groupState],
   ['Members', row => figure(row.members)],
-  ['Lag', row => h('span', {class: 'number'}, groupLag(row))],
+  ['Lag', row => h('span', {class: 'number'}, groupLag(row)), 'whole'],
   ['Partitions with the most lag', row => [
     ...row.partitions.slice(0, 3).map(each => h('div', {class: 'small'}, `${each.topic}-${each.partition}: `, h('b', null, figure(each.lag)),
       h('span', {class: 'quiet'}, ` (${row.type === 'share' ? 'from ' : ''}${numberText(each.committed)} of ${numberText(each.end)})`))),

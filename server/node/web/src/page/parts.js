@@ -91,7 +91,8 @@ const topicLink = topic => link({topic}, topic);
 const brokerLink = (id, word = 'broker') => link({broker: id}, `${word} ${id}`);
 const partitionLink = row => link({topic: row.topic, partition: row.partition}, `${row.topic}-${row.partition}`);
 const figure = value => h('span', {class: 'number'}, numberText(value));
-const mono = text => h('bdi', {class: `mono ${longWords(text)}`}, text);
+/** A long name, such as a setting's, may break between its parts. */
+const mono = text => h('bdi', {class: `mono ${longWords(text)}`}, text.length > 24 ? text.split(/(?<=[.,=])/).flatMap(part => [part, h('wbr')]) : text);
 const note = (...content) => h('div', {class: 'small quiet'}, ...content);
 const button = (id, text, onclick, kind) => h('button', {id, type: 'button', class: kind, onclick}, text);
 

@@ -49,9 +49,9 @@ function fieldAt(json, path) {
     member = hasMembers(text, member.start) && depth <= MAX_INDENT && membersIn(member).find(isOnTheWay);
     if (!member) return isWhole ? '' : undefined;
   }
-  const json = text.slice(member.start, member.end);
-  if (json.length > MAX_CELL_CHARACTERS) return detached(json.slice(0, MAX_CELL_CHARACTERS)) + '…';
-  return member.end === undefined ? undefined : detached(json);
+  const found = text.slice(member.start, member.end);
+  if (found.length > MAX_CELL_CHARACTERS) return detached(found.slice(0, MAX_CELL_CHARACTERS)) + '…';
+  return member.end === undefined ? undefined : detached(found);
 }
 
 /** A copy of a slice, which would otherwise keep the whole text in memory. */

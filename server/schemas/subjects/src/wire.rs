@@ -217,6 +217,12 @@ impl Encoder {
         adapted.ok().flatten()
     }
 
+    /// Made-up JSON for this schema, if there is any of a reasonable size.
+    #[doc(hidden)]
+    pub fn example(&self) -> highwater_schema_formats::Result<Option<String>> {
+        self.parsed.schema.example(self.message.as_deref())
+    }
+
     /// Replaces the id or guid of a framed key or value with that of this schema.
     pub fn reframe(&self, data: &mut [u8], header: Option<&mut [u8]>) {
         match (header, data) {
@@ -240,6 +246,12 @@ impl Subjects {
 
     pub fn has_id(&self, id: i32) -> bool {
         self.owner(id).is_some()
+    }
+
+    /// A version with this id, of the subject `preferred` if that has one.
+    #[doc(hidden)]
+    pub fn version_with_id(&self, id: i32, preferred: &str) -> Option<&Version> {
+        self.linked_in(&Link::Id(id), preferred)
     }
 
     /// Whether a key or value names a version of `subject`.

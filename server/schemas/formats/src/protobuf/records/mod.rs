@@ -5,6 +5,7 @@
 
 mod decode;
 mod encode;
+mod example;
 mod path;
 mod scalars;
 mod well_known;
@@ -72,6 +73,10 @@ impl Schema {
         let (value, mut dropped) = (Json::parse(json)?, None);
         let adapted = encode::pruned(&self.message_or_first(name)?, &value, &mut dropped);
         Ok(Adapted::new(&value, &adapted, dropped))
+    }
+
+    pub(crate) fn example(&self, name: Option<&str>) -> Result<Option<Json>> {
+        Ok(example::record(&self.message_or_first(name)?))
     }
 
     fn message_or_first(&self, name: Option<&str>) -> Result<MessageDescriptor> {

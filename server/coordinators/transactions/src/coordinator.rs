@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use highwater_config::BrokerConfig;
 use highwater_coordinator::{Answer, Coordinator, ReplicatedLog, Shard, StateBudget, leader_for};
+use highwater_diagnosis::groups::TimedOutTransaction;
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
@@ -221,6 +222,18 @@ impl TransactionCoordinator {
     ) -> Result<(), ResponseError> {
         self.shards
             .read_all(|state| state.all().for_each(|(id, metadata)| look(id, metadata)))
+    }
+
+    /// At most `limit` ids of the loaded partitions of which a transaction has timed out within `kept_ms`.
+    #[doc(hidden)]
+    pub fn timed_out(&self, kept_ms: u64, limit: usize) -> Vec<TimedOutTransaction> {
+        let now_ms = highwater_host::clock::now_ms();
+        let shards = self.shards.shards().into_iter();
+        let all = shards.flat_map(|shard| {
+            let own = shard.read(|it| Vec::from_iter(it.timed_out(now_ms, kept_ms).take(limit)));
+            own.unwrap_or_default()
+        });
+        all.take(limit).collect()
     }
 
     /// Collects the metrics of the loaded partitions.

@@ -106,7 +106,7 @@ impl<'a> Caller<'a> {
     /// Removes from a report what the caller may not describe.
     pub(crate) fn restrict(&self, report: &mut Report) {
         let ctx = self.context_of(ApiKey::DescribeCluster as i16);
-        self.console.node.authorizer.restrict(&ctx, report);
+        self.console.node.authorizer.restrict(&ctx, report, true);
     }
 
     /// Fails unless the caller may send a request of this API for the resource.

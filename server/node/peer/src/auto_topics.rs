@@ -31,6 +31,9 @@ const TIMEOUT_MS: i32 = 30_000;
 /// delay every request.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
+/// Half of the time for which a diagnosis tells that the controller has refused a topic.
+const REFUSAL_REST: Duration = Duration::from_secs(150);
+
 /// While this many topics are being made, no more are begun that come with their own description.
 const MAX_IN_FLIGHT: usize = 10_000;
 
@@ -53,6 +56,8 @@ pub struct AutoTopicCreation {
     metadata: Option<Arc<MetadataPublisher>>,
     in_flight: Arc<Mutex<HashMap<String, InFlight>>>,
     failures: Arc<Mutex<Failures>>,
+    /// Of all creations, for a diagnosis. They hold nothing back.
+    refusals: Arc<Mutex<Failures>>,
 }
 
 type Results = Result<Vec<CreatableTopicResult>, ChannelError>;
@@ -75,6 +80,7 @@ impl AutoTopicCreation {
             metadata: None,
             in_flight: Arc::default(),
             failures: Arc::default(),
+            refusals: Arc::default(),
         }
     }
 
@@ -147,6 +153,12 @@ impl AutoTopicCreation {
         self.failures.lock().reason(name, clock::now())
     }
 
+    /// Why the controller has lately refused to make this topic on demand.
+    #[doc(hidden)]
+    pub fn last_refusal(&self, name: &str) -> Option<Arc<str>> {
+        self.refusals.lock().reason(name, clock::now())
+    }
+
     fn begin(&self, names: &[&str]) -> Vec<InFlight> {
         self.begin_with(names, |this, new| async move { this.create(&new).await })
     }
@@ -189,7 +201,11 @@ impl AutoTopicCreation {
             tracing::warn!(topics = ?names, %error, "automatic topic creation failed");
             Vec::new()
         });
-        results.iter().for_each(log_result);
+        for result in &results {
+            log_result(result);
+            let (reason, now) = (refusal(result), clock::now());
+            (self.refusals.lock()).note(&result.name, reason.as_deref(), now, REFUSAL_REST);
+        }
         results.retain(|result| refusal(result).is_none());
         self.until_arrived(&results, deadline).await;
         let mut in_flight = self.in_flight.lock();

@@ -31,7 +31,7 @@ impl Client {
     pub const SCHEMA_READER: &str = "schema-reader";
 
     /// What stays the same when an application creates the client again. Libraries count: `producer-1`, `producer-2`.
-    pub(crate) fn family(&self) -> [&str; 3] {
+    pub fn family(&self) -> [&str; 3] {
         let stem = self.id.trim_end_matches(|each: char| each.is_ascii_digit());
         let id = if stem.ends_with("producer-") {
             stem
@@ -40,11 +40,38 @@ impl Client {
         };
         [&self.host, &self.user, id]
     }
+
+    /// Stands for a client that a viewer may not see. It has twelve bits of a hash of the id: enough to tell most
+    /// clients apart, so that the rules come to the same conclusions, and too few to learn the id from.
+    pub(crate) fn masked(&self) -> Self {
+        let [.., id] = self.family();
+        let step = |hash: u32, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
+        let hash = id.bytes().fold(0x811c_9dc5, step);
+        Self {
+            id: format!("{:03x}", (hash ^ (hash >> 12)) & 0xfff),
+            ..Self::default()
+        }
+    }
+
+    pub fn is_masked(&self) -> bool {
+        self.host.is_empty()
+    }
+
+    /// Whether two may be one client. Equal ids prove nothing, because most clients keep their library's default. Hosts
+    /// are not compared, because two brokers may see one client at different addresses.
+    pub fn may_be(&self, other: &Self) -> bool {
+        match (self.is_masked(), other.is_masked()) {
+            (true, false) => self.id == other.masked().id,
+            (false, true) => other.may_be(self),
+            _ => self.id == other.id,
+        }
+    }
 }
 
 impl fmt::Display for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.id.as_str() {
+            _ if self.is_masked() => return write!(f, "a client"),
             "" => write!(f, "a client")?,
             id => write!(f, "client {}", quoted(id))?,
         }
@@ -111,7 +138,7 @@ impl About {
     }
 
     /// The kind and the name of each resource.
-    pub(crate) fn resources(&self) -> impl Iterator<Item = (&'static str, &str)> {
+    pub fn resources(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let all = [
             ("topic", &self.topic),
             ("group", &self.group),
@@ -165,6 +192,8 @@ pub enum What {
         listener: String,
     },
     SoughtCoordinator,
+    /// The client has asked where the partitions of an existing topic are.
+    SoughtTopic,
     /// The client has asked for a missing topic, which the broker then creates.
     AutoCreated,
     /// A new transactional producer has started.
@@ -222,6 +251,10 @@ pub enum Rejection {
         min_version: i16,
     },
     LargeRequest,
+    /// Any other connection that the broker has closed with a log line. The reason is a `CloseReason`'s name.
+    Closed {
+        reason: String,
+    },
 }
 
 impl What {
@@ -230,11 +263,16 @@ impl What {
         matches!(
             self,
             Self::LoggedIn
-                | Self::Group(GroupEvent::NoOffset | GroupEvent::UnstableOffset)
+                | Self::Group(
+                    GroupEvent::NoOffset
+                        | GroupEvent::UnstableOffset
+                        | GroupEvent::CommitsAlone { .. }
+                )
                 | Self::Directed { .. }
                 | Self::Bootstrapped { .. }
                 | Self::AutoCreated
                 | Self::SoughtCoordinator
+                | Self::SoughtTopic
                 | Self::TookTransactionalId
                 | Self::Wrote
                 | Self::WroteMore
@@ -251,7 +289,7 @@ impl What {
     }
 
     /// The error that the client got, such as `Produce: MESSAGE_TOO_LARGE`.
-    pub(crate) fn error(&self) -> Option<String> {
+    pub fn error(&self) -> Option<String> {
         let of_produce = |error: ResponseError| (ApiKey::Produce as i16, error.code());
         let (api_key, code) = match *self {
             Self::Refused { api_key, code } => (api_key, code),

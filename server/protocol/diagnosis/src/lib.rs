@@ -1,31 +1,29 @@
-//! Finds out what is wrong with a client.
+//! What a broker observes of its clients.
 //!
 //! Each broker keeps [`Recent`] events in memory. When it is asked, it adds what is true now and sends a [`Report`],
-//! [restricted](Report::restrict) to what the caller may see. [`diagnose`] turns the reports of all brokers into
-//! [`Finding`]s, so it also sees causes that span brokers. Reports have ages instead of times, because clocks differ.
+//! [restricted](Report::restrict) to what the caller may see. The crate `highwater-doctor` draws the conclusions from
+//! the reports of all brokers. Reports have ages instead of times, because clocks differ.
+//!
+//! Releases exchange reports. So a field is never removed, a new one has a default, and a new variant is only for a
+//! list that is read without the items that it does not know.
 //!
 //! Nothing here uses I/O, a clock or a lock.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod event;
-mod finding;
 pub mod groups;
 mod recent;
 mod refusal;
 mod report;
-mod rules;
-mod scope;
 pub mod text;
+pub mod traffic;
 pub mod transport;
 
 pub use event::{About, Address, Client, Denial, Event, Limit, RECENT_MS, Rejection, What};
-pub use finding::{Cause, Finding, Symptom};
 pub use recent::Recent;
 pub use refusal::Attention;
 pub use report::{
     ConnectedClient, LastError, ListenerState, Report, Resource, TopicProblem, Viewer,
 };
-pub use rules::{diagnose, suspicions};
-pub use scope::Scope;
 pub use transport::{NoReport, Query};

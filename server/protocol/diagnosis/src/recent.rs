@@ -9,7 +9,7 @@ use crate::event::{About, Client, Event, RECENT_MS, What};
 use crate::text::clip;
 
 /// Different events that are kept: so many problems, and so many of healthy clients. Each has at most 2 KiB of text.
-pub(crate) const CAPACITY: usize = 1024;
+const CAPACITY: usize = 1024;
 const KEPT_MS: u64 = 15 * 60_000;
 /// The least time between two log lines about the same event.
 const LOG_INTERVAL_MS: u64 = 10_000;
@@ -35,6 +35,8 @@ pub struct Recent {
 }
 
 impl Recent {
+    pub const CAPACITY: usize = CAPACITY;
+
     /// Counts an occurrence. Returns [`Event::count`] if a log line about it is due.
     pub fn record(
         &mut self,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::event::{ANONYMOUS, About, Client, Event, RECENT_MS, What};
 use crate::groups::GroupsReport;
 use crate::text::is_clipped;
+use crate::traffic::Traffic;
 use crate::transport::known_items;
 
 /// Connected clients that one report lists.
@@ -35,6 +36,10 @@ pub struct Report {
     /// For topics that were lately created automatically, another with almost the same name.
     pub lookalikes: BTreeMap<String, String>,
     pub listeners: Vec<ListenerState>,
+    /// `None` from a broker of a release before 0.1.23.
+    pub traffic: Option<Traffic>,
+    /// For topics that the broker has tried to create on demand, the controller's reason against it.
+    pub uncreatable: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,6 +101,8 @@ pub struct Viewer<'a> {
     /// The principal, such as `User:alice`.
     pub user: &'a str,
     pub may_describe: &'a dyn Fn(Resource<'_>) -> bool,
+    /// See [`Query::reads_masks`](crate::Query::reads_masks).
+    pub reads_masks: bool,
 }
 
 impl Viewer<'_> {
@@ -121,6 +128,19 @@ impl Viewer<'_> {
     /// Whether `client` has the viewer's own login, or the viewer may describe the cluster.
     pub fn sees_client(&self, client: &Client) -> bool {
         (client.user == self.user && self.user != ANONYMOUS) || self.sees(Resource::Cluster)
+    }
+
+    pub(crate) fn hide(&self, client: &mut Option<Client>) {
+        *client = (client.as_ref().filter(|_| self.reads_masks)).map(Client::masked);
+    }
+
+    /// Hides a client unless the viewer [sees](Self::sees_client) it. Returns whether it does.
+    pub(crate) fn hide_other(&self, client: &mut Option<Client>) -> bool {
+        let is_seen = client.as_ref().is_some_and(|it| self.sees_client(it));
+        if !is_seen {
+            self.hide(client);
+        }
+        is_seen
     }
 }
 
@@ -190,23 +210,27 @@ impl Report {
             viewer.sees(Resource::Topic(name)) && viewer.sees(Resource::Topic(other))
         });
         self.events.retain_mut(|event| {
-            event.client.take_if(|client| !viewer.sees_client(client));
+            let sees_client = viewer.hide_other(&mut event.client);
             let is_visible = viewer.sees_all(&event.about);
             if let What::Denied(_) = event.what {
                 // Even without its client, another user's denial tells of the ACLs.
-                let Some(client) = &event.client else {
+                let Some(client) = event.client.as_ref().filter(|_| sees_client) else {
                     return false;
                 };
                 // The name stays hidden, because the client may have asked by id or by pattern.
                 self.hides_own_denial |=
                     !is_visible && client.user == viewer.user && event.age_ms <= RECENT_MS;
             }
-            is_visible && (event.client.is_some() || event.about != About::default())
+            is_visible && (sees_client || event.about != About::default())
         });
         self.clients.retain_mut(|connected| {
             (connected.last_error).take_if(|error| !viewer.sees_all(&error.about));
             viewer.sees_client(&connected.client)
         });
         self.groups.restrict(viewer);
+        if let Some(traffic) = &mut self.traffic {
+            traffic.restrict(viewer);
+        }
+        (self.uncreatable).retain(|name, _| viewer.sees_all(&About::topic(name)));
     }
 }

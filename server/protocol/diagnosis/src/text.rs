@@ -84,7 +84,7 @@ pub fn times(count: u64) -> String {
     }
 }
 
-pub(crate) fn api_name(api_key: i16) -> &'static str {
+pub fn api_name(api_key: i16) -> &'static str {
     Api::of(api_key).map_or("an unknown request", Api::name)
 }
 

@@ -19,6 +19,10 @@ const TAG: i32 = 10_075;
 pub struct Query {
     /// The broker may leave out all other groups.
     pub group: Option<String>,
+    /// The topic whose readers, writers and groups come first if a report has no room for all.
+    pub topic: Option<String>,
+    /// Whether the caller knows a masked client. If not, a client that it may not see is left out.
+    pub reads_masks: bool,
     /// Whether to list the connected clients. No rule needs them.
     pub with_clients: bool,
 }

@@ -18,6 +18,13 @@ pub(crate) fn refused(ctx: &RequestContext, reason: CloseReason, detail: &str) {
     ctx.metrics.count_refused(reason);
     let (peer, listener) = (ctx.peer, &ctx.listener.name);
     tracing::info!(%peer, listener, %reason, detail, client_id = client_id(ctx), "connection refused");
+    // The callers record these two with what the listener expects.
+    if !matches!(
+        reason,
+        CloseReason::TlsHandshakeFailed | CloseReason::NotLoggedIn
+    ) {
+        ctx.record_closing(reason, detail);
+    }
 }
 
 /// `count` says how often this client has recently been refused in this way.
@@ -78,6 +85,7 @@ pub(crate) fn revoked(ctx: &RequestContext, detail: &str) {
         detail,
         "login revoked"
     );
+    ctx.record_closing(CloseReason::SessionExpired, detail);
 }
 
 pub(crate) fn login_failed(ctx: &RequestContext, failure: &Failure) {
@@ -137,5 +145,11 @@ pub(crate) fn invalid_length(
         );
     } else if api_key == ApiKey::Produce as i16 && error.length > 0 && !awaits_login {
         ctx.record_rejection(Rejection::LargeRequest, &error.to_string());
+    } else {
+        let detail = match error.likely_client() {
+            Some(client) => format!("it is probably {client}"),
+            None => format!("{error}, see {setting}"),
+        };
+        ctx.record_closing(CloseReason::InvalidFrameLength, &detail);
     }
 }

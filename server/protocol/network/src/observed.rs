@@ -10,6 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use highwater_diagnosis::text::{clip, duration};
 use highwater_diagnosis::{About, Attention, Client, Rejection, What};
 use highwater_quotas::{Allowance, QuotaKind};
+use highwater_wire::CloseReason;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 use parking_lot::Mutex;
@@ -88,7 +89,10 @@ impl RequestContext {
             return;
         }
         // The reason of an administrative request may quote what takes more than Describe to see, such as a setting.
-        let is_kept = is_sent_to_advertised_address(self.api_key);
+        // That against a new topic or partition quotes only the request.
+        let creates = [ApiKey::CreateTopics as i16, ApiKey::CreatePartitions as i16];
+        let is_kept =
+            is_sent_to_advertised_address(self.api_key) || creates.contains(&self.api_key);
         let due = self.occur(about.clone(), what, if is_kept { reason } else { "" });
         if let (Attention::RecordAndLog, Some(count)) = (attention, due) {
             audit::request_refused(self, error, &about, reason, count);
@@ -100,6 +104,13 @@ impl RequestContext {
     pub fn record_rejection(&self, why: Rejection, detail: &str) {
         let listener = self.listener.name.clone();
         self.record(About::default(), What::Rejected { listener, why }, detail);
+    }
+
+    /// Records that the broker closes the connection, where no other kind of [`Rejection`] says why.
+    #[doc(hidden)]
+    pub fn record_closing(&self, reason: CloseReason, detail: &str) {
+        let reason = reason.as_str().to_owned();
+        self.record_rejection(Rejection::Closed { reason }, detail);
     }
 
     /// To be called for each request, once its header is known.

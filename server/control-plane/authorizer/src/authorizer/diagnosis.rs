@@ -10,9 +10,9 @@ use crate::resource::Resource;
 use crate::rule::{Question, Rule};
 
 impl Authorizer {
-    /// Removes from `report` what this client may not describe. Nothing is logged.
+    /// Removes from `report` what this client may not describe. Nothing is logged. See `Query` for `reads_masks`.
     #[doc(hidden)]
-    pub fn restrict(&self, ctx: &RequestContext, report: &mut Report) {
+    pub fn restrict(&self, ctx: &RequestContext, report: &mut Report, reads_masks: bool) {
         let Some(enabled) = &self.0 else { return };
         let may_describe = |resource: diagnosis::Resource<'_>| {
             let resource = match resource {
@@ -31,6 +31,7 @@ impl Authorizer {
         report.restrict(&Viewer {
             user: ctx.session.principal(),
             may_describe: &may_describe,
+            reads_masks,
         });
     }
 

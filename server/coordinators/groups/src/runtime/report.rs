@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use highwater_coordinator::Shard;
+use highwater_diagnosis::Query;
 use highwater_diagnosis::groups::GroupReport;
 
 use super::GroupCoordinator;
 use super::machine::Groups;
-use crate::state::Effects;
+use crate::state::{Details, Effects};
 
 /// The largest report, counted in groups, clients, topics and rebalances.
 const MAX_ITEMS: usize = 10_000;
@@ -15,11 +16,12 @@ const MAX_GROUPS_OF_SHARD: usize = 500;
 
 #[doc(hidden)]
 impl GroupCoordinator {
-    /// As many of the groups in use as fit, beginning with `first`. Partitions that are still loading have none.
-    pub fn report(&self, first: Option<&str>) -> Vec<GroupReport> {
-        let of_shard = |shard: Arc<Shard<Groups>>, only| {
+    /// As many of the groups in use as fit, beginning with that of `query`. Partitions that are still loading have none.
+    pub fn report(&self, query: &Query) -> Vec<GroupReport> {
+        let (first, mut details) = (query.group.as_deref(), Details::of(query));
+        let mut of_shard = |shard: Arc<Shard<Groups>>, only| {
             let report = shard.run(|groups, now| {
-                let report = groups.report(only, MAX_GROUPS_OF_SHARD, now);
+                let report = groups.report(only, MAX_GROUPS_OF_SHARD, &mut details, now);
                 (report, Effects::default())
             });
             report.unwrap_or_default()

@@ -31,7 +31,7 @@ pub(super) fn without_member(cause: RebalanceCause) -> Rebalance {
     }
 }
 
-fn millis(timeout_ms: i32) -> u64 {
+pub(super) fn millis(timeout_ms: i32) -> u64 {
     u64::try_from(timeout_ms).unwrap_or(0)
 }
 

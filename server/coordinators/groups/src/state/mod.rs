@@ -14,6 +14,7 @@ mod admin;
 mod change;
 mod cluster;
 mod consumer;
+mod details;
 mod effects;
 mod expiry;
 mod group;
@@ -31,6 +32,7 @@ mod replies;
 mod report;
 mod shard;
 mod share;
+mod standstills;
 mod streams;
 mod sync;
 mod timers;
@@ -46,6 +48,7 @@ pub use consumer::{
     ConsumerGroupDescription, ConsumerGroupState, ConsumerHeartbeat, ConsumerMemberDescription,
     DescribedPartitions, HeartbeatReply, Refusal, RegexMatches, RegexSearch, VisibleTopics,
 };
+pub(crate) use details::Details;
 pub use effects::{Action, AfterAppend, Append, Effects};
 pub use group::{CommittedOffset, Group, GroupState, TopicOffsets};
 pub use join::JoinRequest;

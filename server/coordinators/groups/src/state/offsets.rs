@@ -70,6 +70,8 @@ impl GroupShard {
         if let Err(error) = validated.and_then(|()| self.validate_size(request, false)) {
             return effects.refuse(token, error);
         }
+        let group = self.groups.get(&request.group_id);
+        self.standstills.on_commit(group, request, now.wall_ms);
         let (outcome, records) = self.begin_commit(request, false, token, now);
         effects.apply_uncopied(records, Some(token));
         (outcome, effects)

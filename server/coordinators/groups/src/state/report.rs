@@ -9,6 +9,7 @@ use highwater_replication::cluster::ClusterImage;
 use highwater_storage::TopicId;
 
 use super::consumer::{ConsumerGroup, ConsumerGroupState, preferred_assignor, subscribed_topics};
+use super::details::Details;
 use super::group::{Group, GroupState};
 use super::history::{client, committed_offset};
 use super::{Cluster, GroupShard, Now};
@@ -17,7 +18,7 @@ use crate::ids::GroupType;
 /// How many clients, topics, producers and assignors of a group are named.
 const MAX_NAMED: usize = 16;
 /// The classic protocol of Kafka Streams, whose threads without partitions may hold standby tasks.
-const STREAMS_ASSIGNOR: &str = "stream";
+pub(super) const STREAMS_ASSIGNOR: &str = "stream";
 
 /// The first of `topics` that exists.
 fn existing<'a>(
@@ -36,8 +37,15 @@ fn missing<'a>(
 }
 
 impl GroupShard {
-    /// Reports at most `limit` groups that are in use, or `only` one.
-    pub(crate) fn report(&self, only: Option<&str>, limit: usize, now: Now) -> Vec<GroupReport> {
+    /// Reports at most `limit` groups that are in use, or `only` one, which need not be. `details` says for which of
+    /// them to add the members and offsets.
+    pub(crate) fn report(
+        &self,
+        only: Option<&str>,
+        limit: usize,
+        details: &mut Details<'_>,
+        now: Now,
+    ) -> Vec<GroupReport> {
         let mut histories = BTreeMap::<_, Vec<_>>::new();
         for (id, rebalance) in self.history.recent(now.monotonic_ms) {
             histories.entry(id).or_default().push(rebalance);
@@ -51,13 +59,29 @@ impl GroupShard {
             .chain(self.pending.in_transactions().map(|(id, _)| id));
         let calm = in_use
             .map(|id| &**id)
+            .chain(self.without_members(only, details.topic))
             .filter(|id| !histories.contains_key(id));
         let calm = BTreeSet::from_iter(calm).into_iter();
         (histories.into_iter().chain(calm.map(|id| (id, Vec::new()))))
             .filter(|(id, _)| only.is_none_or(|only| only == *id))
             .take(limit)
-            .map(|(id, rebalances)| self.report_group(id, rebalances, now))
+            .map(|(id, rebalances)| {
+                let mut report = self.report_group(id, rebalances, now);
+                report.details = self.details_within(details, id, &report.topics, now);
+                report
+            })
             .collect()
+    }
+
+    /// The groups that a caller has asked for, by their id or by a topic in which they have offsets.
+    fn without_members<'a>(
+        &'a self,
+        id: Option<&'a str>,
+        topic: Option<&str>,
+    ) -> impl Iterator<Item = &'a str> + use<'a> {
+        let of_topic = topic.and_then(|topic| self.groups_by_topic.get(topic));
+        let of_topic = of_topic.into_iter().flatten().take(MAX_NAMED);
+        (id.filter(|id| self.group_type(id).is_some()).into_iter()).chain(of_topic.map(|id| &**id))
     }
 
     fn report_group(&self, id: &str, mut rebalances: Vec<Rebalance>, now: Now) -> GroupReport {
@@ -131,7 +155,7 @@ impl Group {
     }
 
     /// The assignor, if this is a stable group of plain consumers.
-    fn settled_assignor(&self) -> Option<&str> {
+    pub(super) fn settled_assignor(&self) -> Option<&str> {
         let is_settled = self.state == GroupState::Stable && self.uses_consumer_protocol();
         (self.protocol_name.as_deref()).filter(|name| is_settled && *name != STREAMS_ASSIGNOR)
     }

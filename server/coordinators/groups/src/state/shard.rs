@@ -16,6 +16,7 @@ use super::memory::Refused;
 use super::pending::PendingOffsets;
 use super::replies::{GroupReply, ReplyToken};
 use super::share::ShareGroups;
+use super::standstills::Standstills;
 use super::streams::StreamsCommon;
 use super::timers::{Now, TimerKey, TimerQueue};
 use crate::ids::{GroupId, GroupType};
@@ -50,6 +51,7 @@ pub struct GroupShard {
     pub(crate) charge: Charge,
     pub(super) refused: Refused,
     pub(crate) history: History,
+    pub(super) standstills: Standstills,
     /// When the history begins, on the monotonic clock.
     pub(super) loaded_at_ms: i64,
 }
@@ -77,6 +79,7 @@ impl GroupShard {
             charge: Charge::default(),
             refused: Refused::new(),
             history: History::default(),
+            standstills: Standstills::default(),
             loaded_at_ms: 0,
         }
     }

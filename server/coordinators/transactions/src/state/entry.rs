@@ -9,8 +9,10 @@
 //! therefore waits for the completion record, which saves a round of replication in every transaction.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use highwater_coordinator::ReplyToken;
+use highwater_replication::cluster::topic_name::is_internal;
 use highwater_storage::TopicPartition;
 use kafka_protocol::ResponseError;
 
@@ -39,6 +41,15 @@ enum Pending {
     ProducerId,
 }
 
+/// The transactions of one id that the coordinator has aborted for their timeout. Kept only for a diagnosis.
+pub(super) struct TimedOut {
+    pub(super) count: u64,
+    /// When the last one was aborted, in milliseconds since 1970.
+    pub(super) at_ms: i64,
+    pub(super) timeout_ms: i32,
+    pub(super) topic: Option<Arc<str>>,
+}
+
 pub(super) struct Entry {
     pub(super) id: TransactionalId,
     /// The committed state of the id. `None` until the first record is committed.
@@ -47,6 +58,7 @@ pub(super) struct Entry {
     pub(super) timer_ms: Option<i64>,
     pub(super) is_completion_unwritten: bool,
     pub(super) first_offsets: FirstOffsets,
+    pub(super) timed_out: Option<Box<TimedOut>>,
     pending: Option<Pending>,
     waiting: VecDeque<(ReplyToken, Request)>,
     unused_producer_id: Option<i64>,
@@ -63,6 +75,7 @@ impl Entry {
             timer_ms: None,
             is_completion_unwritten: false,
             first_offsets: FirstOffsets::default(),
+            timed_out: None,
             pending: None,
             waiting: VecDeque::new(),
             unused_producer_id: None,
@@ -243,6 +256,16 @@ impl Entry {
                     timeout_ms = next.timeout_ms,
                     "aborting a transaction that has timed out"
                 );
+                // A refused append repeats the abort of the same transaction.
+                let earlier = self.timed_out.take();
+                let count = earlier.map_or(1, |it| it.count + u64::from(it.at_ms < next.start_ms));
+                let mut topics = next.partitions.iter().map(|it| &it.topic);
+                self.timed_out = Some(Box::new(TimedOut {
+                    count,
+                    at_ms: step.now.wall_ms,
+                    timeout_ms: next.timeout_ms,
+                    topic: topics.find(|topic| !is_internal(topic)).cloned(),
+                }));
                 self.write(next, Vec::new(), step);
             }
             _ => self.allocate_producer_id(step),

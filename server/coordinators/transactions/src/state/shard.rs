@@ -9,6 +9,8 @@ use highwater_coordinator::{
     Charge, Count, Effects, Growth, NO_ROOM, Now, ReplyToken, StateMachine, coordinator_error,
     weigh,
 };
+use highwater_diagnosis::groups::TimedOutTransaction;
+use highwater_diagnosis::text::clip;
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_storage::TopicPartition;
 use kafka_protocol::ResponseError;
@@ -71,6 +73,25 @@ impl TransactionShard {
         self.entries
             .iter()
             .filter_map(|(id, entry)| Some((id, entry.metadata.as_ref()?)))
+    }
+
+    /// The ids of which a transaction has timed out within `kept_ms` before `now_ms`.
+    pub(crate) fn timed_out(
+        &self,
+        now_ms: i64,
+        kept_ms: u64,
+    ) -> impl Iterator<Item = TimedOutTransaction> {
+        self.entries.iter().filter_map(move |(id, entry)| {
+            let last = entry.timed_out.as_ref()?;
+            let age_ms = now_ms.abs_diff(last.at_ms);
+            (age_ms <= kept_ms).then(|| TimedOutTransaction {
+                id: clip(id),
+                topic: last.topic.as_deref().map(str::to_owned),
+                timeout_ms: last.timeout_ms.unsigned_abs().into(),
+                count: last.count,
+                age_ms,
+            })
+        })
     }
 
     pub(crate) fn unwritten_completions(&self) -> usize {

@@ -126,6 +126,9 @@ fn unsupported_version(ctx: &RequestContext, entry: &ApiEntry) -> Dispatched {
         );
         ("old", OLD_CLIENT_REMEDY)
     } else {
+        let detail =
+            format!("{name} version {version} is too new, the newest is version {max_version}");
+        ctx.record_closing(CloseReason::UnsupportedVersion, &detail);
         (
             "new",
             "Lower the Kafka version in the client's configuration.",
@@ -240,6 +243,10 @@ fn close(ctx: &RequestContext, reason: CloseReason, detail: &str) -> Dispatched 
         detail,
         "closing connection"
     );
+    // `unsupported_version` has recorded which version it is.
+    if reason != CloseReason::UnsupportedVersion {
+        ctx.record_closing(reason, detail);
+    }
     Dispatched::Done(Reply::Close(reason))
 }
 

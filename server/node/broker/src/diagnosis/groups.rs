@@ -5,28 +5,34 @@ use std::sync::Arc;
 use highwater_diagnosis::Query;
 use highwater_diagnosis::groups::{GroupsReport, LONG_TRANSACTION_MS, OpenTransaction};
 use highwater_diagnosis::text::clip;
+use highwater_diagnosis::traffic::Traffic;
 use highwater_host::{clock, task};
 use highwater_transactions::{TransactionCoordinator, TransactionState};
 
 use crate::node::Broker;
 
 const MAX_TRANSACTIONS: usize = 1000;
+/// For how long a transaction that has timed out is reported.
+const TIMED_OUT_KEPT_MS: u64 = 15 * 60_000;
 
-pub(super) async fn report(broker: &Broker, query: &Query) -> GroupsReport {
+pub(super) async fn report(broker: &Broker, query: &Query) -> (GroupsReport, Option<Traffic>) {
     let (groups, transactions) = (Arc::clone(&broker.groups), Arc::clone(&broker.transactions));
-    let (records, group) = (Arc::clone(&broker.parts.records), query.group.clone());
+    let (records, query) = (Arc::clone(&broker.parts.records), query.clone());
     let gathered = task::spawn_blocking(move || {
         let (readers, ends) = records.readers.report(&records.replicas);
-        GroupsReport {
-            groups: groups.report(group.as_deref()),
+        let report = GroupsReport {
+            groups: groups.report(&query),
+            timed_out: transactions.timed_out(TIMED_OUT_KEPT_MS, MAX_TRANSACTIONS),
             transactions: long_transactions(&transactions),
             readers,
             ends,
-        }
+        };
+        let traffic = (records.readers).traffic(&records.replicas, query.topic.as_deref());
+        (report, Some(traffic))
     });
     gathered.await.unwrap_or_else(|error| {
         tracing::error!(%error, "the diagnosis lacks groups and consumers");
-        GroupsReport::default()
+        Default::default()
     })
 }
 

@@ -11,6 +11,8 @@ use highwater_quotas::{Allowance, QuotaKind};
 use highwater_records::api::produce::limits_of;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::ApiKey;
 
 use crate::node::Broker;
 
@@ -35,10 +37,11 @@ impl<'a> Reporter<'a> {
                 event.age_ms = 0;
             }
         }
-        report.groups = groups::report(broker, query).await;
+        (report.groups, report.traffic) = groups::report(broker, query).await;
         report.topics = topics::problems(broker, &image, &report).await;
         report.lookalikes = topics::lookalikes(&image, &report);
-        broker.authorizer.restrict(ctx, &mut report);
+        report.uncreatable = topics::uncreatable(broker, &image, &report);
+        (broker.authorizer).restrict(ctx, &mut report, query.reads_masks);
         report
     }
 }
@@ -70,6 +73,11 @@ fn still_holds(broker: &Broker, image: &ClusterImage, event: &Event) -> bool {
             let active = image.broker(BrokerId(*broker)).filter(|each| !each.fenced);
             (active.and_then(|active| active.end_point(listener)))
                 .is_some_and(|now| Address::new(&now.host, now.port.into()) == *address)
+        }
+        What::Refused { api_key, code } if *api_key == ApiKey::CreateTopics as i16 => {
+            let exists =
+                (event.about.topic.as_deref()).is_some_and(|name| image.topic(name).is_some());
+            exists == (*code == ResponseError::TopicAlreadyExists.code())
         }
         _ => true,
     }

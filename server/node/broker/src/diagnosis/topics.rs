@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use highwater_controller::replication_defaults;
-use highwater_diagnosis::text::{is_slip, nearest};
+use highwater_diagnosis::text::{clip, is_slip, nearest};
 use highwater_diagnosis::{Report, TopicProblem, What};
-use highwater_replication::cluster::topic_name::is_internal;
+use highwater_replication::cluster::topic_name::{COORDINATOR_TOPICS, is_internal};
 use highwater_replication::cluster::topic_rules::TopicRules;
 use highwater_replication::cluster::{ClusterImage, TopicImage};
 
@@ -50,6 +50,24 @@ pub(super) async fn problems(
         tokio::task::coop::consume_budget().await;
     }
     problems
+}
+
+/// See [`Report::uncreatable`].
+pub(super) fn uncreatable(
+    broker: &Broker,
+    image: &ClusterImage,
+    report: &Report,
+) -> BTreeMap<String, String> {
+    let names = (report.topics.keys().map(String::as_str)).chain(COORDINATOR_TOPICS);
+    names
+        .filter(|name| image.topic(name).is_none())
+        .filter_map(|name| {
+            Some((
+                name.to_owned(),
+                clip(&broker.auto_topics.last_refusal(name)?),
+            ))
+        })
+        .collect()
 }
 
 /// See [`Report::lookalikes`]. The latest topics are examined first.

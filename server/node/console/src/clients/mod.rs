@@ -1,12 +1,14 @@
 //! The findings of `highwater doctor`, the connected clients, and the rebalances of a group.
 
+mod explain;
 mod reports;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use highwater_authorizer::Resource;
 use highwater_diagnosis::text::clip;
-use highwater_diagnosis::{Cause, ConnectedClient, Finding, Query, Report, Scope};
+use highwater_diagnosis::{ConnectedClient, Query, Report};
+use highwater_doctor::{Cause, Examination, Finding, Scope, Severity, examine, facts};
 use kafka_protocol::messages::ApiKey;
 use serde_json::{Value, json};
 
@@ -17,21 +19,28 @@ use crate::calls::Named;
 use crate::failure::Result;
 use crate::metadata::paged;
 
-/// The findings in `scope`: in full for a `reader`, and otherwise as far as the level `overview` allows.
+/// The findings in `scope`, the remarks and the facts: in full for a `reader`. The level `overview` has only an outline
+/// of the findings.
 pub(crate) async fn findings(
     node: &Caller<'_>,
     reader: Result<Caller<'_>>,
     scope: Scope,
 ) -> Result {
-    let query = Query {
-        group: scope.group.clone(),
-        ..Query::default()
-    };
-    if let Ok(reader) = reader {
-        let (findings, all) = reports::diagnosed(node.console, query, Some(&reader)).await?;
-        return Ok(findings_page(findings, &scope, &all, all.restriction()));
+    let (query, reader) = (scope.query(), reader.ok());
+    let rules = move |reports: &[Report]| (examine(reports, &scope), facts(reports, &scope));
+    let ((examination, facts), all) =
+        reports::diagnosed(node.console, query, reader.as_ref(), rules).await?;
+    let Examination {
+        mut findings,
+        remarks,
+        ..
+    } = examination;
+    if reader.is_some() {
+        findings.extend(remarks);
+        let mut page = findings_page(&findings, &all, all.restriction());
+        page["facts"] = json!(facts);
+        return Ok(page);
     }
-    let (findings, all) = reports::diagnosed(node.console, query, None).await?;
     let groups = all.reports.iter().flat_map(|report| &report.groups.groups);
     let groups = BTreeSet::from_iter(groups.map(|group| &group.id));
     let outlines = findings.into_iter().filter_map(|mut finding| {
@@ -46,7 +55,7 @@ pub(crate) async fn findings(
     let outlines = Vec::from_iter(BTreeSet::from_iter(outlines));
     let hidden = "For details, and for problems with connections, ACLs and quotas, run highwater doctor, or open the \
                   console with http.console.access=read.";
-    Ok(findings_page(outlines, &scope, &all, Some(hidden)))
+    Ok(findings_page(&outlines, &all, Some(hidden)))
 }
 
 /// A finding as a mere state of its group or topic. `None` if it would tell of users, ACLs, quotas or listeners.
@@ -71,25 +80,33 @@ fn outline(mut finding: Finding) -> Option<Finding> {
             | FencedProducers
             | ProducerPerRecord
             | RefusedWrite
+            | TopicNotCreated
+            | TransactionTimeout
+            | ExpiredTimestamp
+            | WaitsForBytes
     )
     .then_some(finding)
 }
 
-fn findings_page(
-    mut findings: Vec<Finding>,
-    scope: &Scope,
-    all: &Reports,
-    hidden: Option<&str>,
-) -> Value {
-    findings.retain(|finding| scope.includes(finding, &all.reports));
-    let mut page = paged(&findings, 0, |finding| {
+fn findings_page(findings: &[Finding], all: &Reports, hidden: Option<&str>) -> Value {
+    let mut page = paged(findings, 0, |finding| {
         let mut row = json!(finding);
         row["title"] = finding.cause.title().into();
         row
     });
-    page["groups"] = json!(BTreeSet::from_iter(
-        findings.iter().flat_map(|finding| &finding.about.group)
-    ));
+    // The banner has each problem once, however many clients or transactional ids have it.
+    let problems = findings
+        .iter()
+        .filter(|it| it.severity == Severity::Problem);
+    let headlines = problems
+        .clone()
+        .map(|it| (it.cause, &it.about.group, &it.about.topic));
+    page["headlines"] = paged(
+        BTreeSet::from_iter(headlines),
+        0,
+        |(cause, group, topic)| json!({"title": cause.title(), "group": group, "topic": topic}),
+    );
+    page["groups"] = json!(BTreeSet::from_iter(problems.flat_map(|it| &it.about.group)));
     page["problems"] = json!(all.problems);
     page["hidden"] = hidden.into();
     page
@@ -165,11 +182,11 @@ fn client_row(
 pub(crate) async fn rebalances(caller: &Caller<'_>, asked: Named) -> Result {
     caller.permit(ApiKey::DescribeGroups, Resource::Group(&asked.name))?;
     let id = clip(&asked.name);
-    let query = Query {
+    let scope = Scope {
         group: Some(asked.name),
-        ..Query::default()
+        topic: None,
     };
-    let all = reports::visible(caller, query).await;
+    let all = reports::visible(caller, scope.query()).await;
     let groups = all.reports.iter().flat_map(|report| &report.groups.groups);
     let rebalances = groups
         .filter(|group| group.id == id)
@@ -178,7 +195,7 @@ pub(crate) async fn rebalances(caller: &Caller<'_>, asked: Named) -> Result {
         json!({
             "age_ms": rebalance.age_ms,
             "cause": rebalance.cause.to_string(),
-            "who": rebalance.client.as_ref().map(ToString::to_string),
+            "who": (rebalance.client.as_ref()).filter(|it| !it.is_masked()).map(ToString::to_string),
         })
     });
     page["problems"] = json!(all.problems);

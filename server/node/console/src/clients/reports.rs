@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_diagnosis::{Finding, Query, Report, diagnose, transport};
+use highwater_diagnosis::{Query, Report, transport};
 use highwater_host::{clock, task};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -69,13 +69,14 @@ pub(super) async fn visible(caller: &Caller<'_>, query: Query) -> Reports {
     all
 }
 
-/// The findings with their reports, restricted for `reader` if there is one. After a flood of errors the rules have
+/// What `rules` make of the reports, which are restricted for `reader` if there is one. After a flood of errors the rules have
 /// much to do, so they run for one call at a time, and not on a network thread.
-pub(super) async fn diagnosed(
+pub(super) async fn diagnosed<T: Send + 'static>(
     console: &Shared,
     query: Query,
     reader: Option<&Caller<'_>>,
-) -> Result<(Vec<Finding>, Arc<Reports>)> {
+    rules: impl FnOnce(&[Report]) -> T + Send + 'static,
+) -> Result<(T, Arc<Reports>)> {
     let turn = Arc::clone(&console.diagnosing).lock_owned().await;
     let all = match reader {
         Some(reader) => Arc::new(visible(reader, query).await),
@@ -83,7 +84,7 @@ pub(super) async fn diagnosed(
     };
     let work = task::spawn_blocking(move || {
         let _turn = turn;
-        (diagnose(&all.reports), all)
+        (rules(&all.reports), all)
     });
     work.await.map_err(Failure::unavailable)
 }

@@ -158,6 +158,9 @@ fn look_up(
     if request.replica_id == CONSUMER_REPLICA_ID
         && let Some(connection) = Connection::of(ctx)
     {
+        if let Some(cursor) = part.readers.cursor(connection, &partition) {
+            cursor.on_listed(found.offset, asked.timestamp == LATEST);
+        }
         match asked.timestamp {
             LATEST => part
                 .readers

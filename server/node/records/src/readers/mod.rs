@@ -3,8 +3,15 @@
 //! Many clients keep their default id, so the unit is the connection. Each keeps a few *notes* behind a lock of its
 //! own, and is listed in [`Readers`] from its first note until some time after its end. A fetch that returns records
 //! makes no note, except a connection's first.
+//!
+//! What changes with every request is in atomics: a consumer's [`cursor`] in each partition, and what a producer has
+//! [written](writers) to each topic.
 
+pub(crate) mod cursor;
 mod report;
+mod slots;
+mod traffic;
+mod writers;
 
 use std::collections::VecDeque;
 use std::mem::discriminant;
@@ -21,6 +28,11 @@ use highwater_replication::runtime::read::ReadIsolation;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use self::cursor::{Cursor, Fetching};
+use self::slots::Slots;
+use self::writers::Writer;
+
+const MAX_CURSORS: usize = 64;
 const MAX_CONNECTIONS: usize = 512;
 const MAX_NOTES: usize = 32;
 /// Keeps more consumers than fit from displacing each other with every fetch.
@@ -52,7 +64,10 @@ struct Note {
 
 #[derive(Default)]
 pub(crate) struct Connection {
+    id: u64,
     client: Client,
+    cursors: Slots<Cursor, MAX_CURSORS>,
+    pub(crate) fetching: Fetching,
     has_fetched: AtomicBool,
     has_got_records: AtomicBool,
     has_asked_for_other_offset: AtomicBool,
@@ -62,24 +77,39 @@ pub(crate) struct Connection {
     notes: Mutex<VecDeque<Note>>,
 }
 
-/// The reference that the session holds, and drops when the connection ends.
-struct Open(Arc<Connection>);
+/// The references that the session holds, and drops when the connection ends.
+#[derive(Default)]
+struct Open {
+    reader: OnceLock<Arc<Connection>>,
+    writer: OnceLock<Arc<Writer>>,
+}
+
+impl Open {
+    fn of(ctx: &RequestContext) -> Option<&Self> {
+        let state = ctx.session.fetch_state();
+        state.get_or_init(|| Box::<Self>::default()).downcast_ref()
+    }
+}
 
 impl Drop for Open {
     fn drop(&mut self) {
-        self.0.closed_at.get_or_init(clock::now);
+        let reader = self.reader.get().map(|it| &it.closed_at);
+        let writer = self.writer.get().map(|it| &it.closed_at);
+        for closed_at in reader.into_iter().chain(writer) {
+            closed_at.get_or_init(clock::now);
+        }
     }
 }
 
 impl Connection {
     pub(crate) fn of(ctx: &RequestContext) -> Option<&Arc<Self>> {
-        let state = ctx.session.fetch_state().get_or_init(|| {
-            Box::new(Open(Arc::new(Self {
+        Some(Open::of(ctx)?.reader.get_or_init(|| {
+            Arc::new(Self {
+                id: ctx.connection_id,
                 client: ctx.client(),
                 ..Self::default()
-            })))
-        });
-        state.downcast_ref().map(|Open(connection)| connection)
+            })
+        }))
     }
 
     /// Returns whether these are the connection's first records.
@@ -117,9 +147,14 @@ impl Connection {
     }
 }
 
-/// The latest connections that have notes, oldest first.
+/// The latest connections that read, and those that write, oldest first.
 #[derive(Default)]
-pub struct Readers(Mutex<VecDeque<Arc<Connection>>>);
+pub struct Readers {
+    connections: Mutex<VecDeque<Arc<Connection>>>,
+    /// Whether an open connection has ever been displaced.
+    has_overflowed: AtomicBool,
+    writers: Mutex<VecDeque<Arc<Writer>>>,
+}
 
 impl Readers {
     pub(crate) fn note(
@@ -138,9 +173,34 @@ impl Readers {
             at: now,
             bytes_out: partition.traffic().bytes_out.get(),
         });
+        self.keep_listed(connection);
+    }
+
+    /// The cursor of `connection` in `partition`, if there is room for it.
+    #[inline]
+    pub(crate) fn cursor<'a>(
+        &self,
+        connection: &'a Arc<Connection>,
+        partition: &Arc<Partition>,
+    ) -> Option<&'a Cursor> {
+        // A Fibonacci hash spreads the partitions of several topics over the slots.
+        let (_, topic) = partition.topic_id().0.as_u64_pair();
+        let key = topic.wrapping_add(partition.topic_partition().partition.unsigned_abs().into());
+        let place = (key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 58) as usize;
+        connection.cursors.find_or_add(
+            place,
+            |cursor| cursor.is_in(partition),
+            || {
+                self.keep_listed(connection);
+                Cursor::new(partition)
+            },
+        )
+    }
+
+    fn keep_listed(&self, connection: &Arc<Connection>) {
         // The list has the only reference besides the session's.
         if Arc::strong_count(connection) == 1 {
-            let mut listed_at = connection.listed_at.lock();
+            let (now, mut listed_at) = (clock::now(), connection.listed_at.lock());
             if listed_at.is_none_or(|at| now - at >= RELISTED_AFTER) {
                 *listed_at = Some(now);
                 self.list(connection);
@@ -148,24 +208,31 @@ impl Readers {
         }
     }
 
-    /// Makes room by forgetting a closed connection if there is one. A client that has half of the list displaces only
-    /// its own.
     fn list(&self, new: &Arc<Connection>) {
-        let mut all = self.0.lock();
-        if all.len() == MAX_CONNECTIONS {
-            let own = all.iter().filter(|old| old.client == new.client);
-            let floods = own.count() > MAX_CONNECTIONS / 2;
-            let worth = |old: &Connection| {
-                (
-                    floods && old.client != new.client,
-                    old.closed_at.get().is_none(),
-                )
-            };
-            let least = (0..all.len()).min_by_key(|index| worth(&all[*index]));
-            all.remove(least.unwrap_or(0));
+        let all = &mut self.connections.lock();
+        if list(all, new, |it| (&it.client, it.closed_at.get().is_none())) {
+            self.has_overflowed.store(true, Relaxed);
         }
-        all.push_back(Arc::clone(new));
     }
+}
+
+/// Adds `new` to `all`, and returns whether that has displaced an open connection. It makes room by forgetting a closed
+/// one if there is one. A client that has half of the list displaces only its own.
+fn list<T>(
+    all: &mut VecDeque<Arc<T>>,
+    new: &Arc<T>,
+    client_and_is_open: fn(&T) -> (&Client, bool),
+) -> bool {
+    let mut displaced = None;
+    if all.len() == MAX_CONNECTIONS {
+        let is_own = |old: &T| client_and_is_open(old).0 == client_and_is_open(new).0;
+        let floods = all.iter().filter(|old| is_own(old)).count() > MAX_CONNECTIONS / 2;
+        let worth = |old: &T| (floods && !is_own(old), client_and_is_open(old).1);
+        let least = (0..all.len()).min_by_key(|index| worth(&all[*index]));
+        displaced = all.remove(least.unwrap_or(0));
+    }
+    all.push_back(Arc::clone(new));
+    displaced.is_some_and(|old| client_and_is_open(&old).1)
 }
 
 #[cfg(test)]
@@ -202,7 +269,7 @@ mod tests {
         for _ in 0..2 * MAX_CONNECTIONS {
             readers.list(&of("loud"));
         }
-        let all = readers.0.lock();
+        let all = readers.connections.lock();
         assert_eq!((all.len(), &*all[0].client.id), (MAX_CONNECTIONS, "quiet"));
     }
 }

@@ -21,11 +21,11 @@ const MAX_ENDS: usize = 4000;
 /// How many connections got their first records at each partition and offset of each topic.
 type Starts = BTreeMap<Arc<str>, BTreeMap<(i32, i64), usize>>;
 
-fn age_ms(at: Instant) -> u64 {
+pub(super) fn age_ms(at: Instant) -> u64 {
     clock::now().duration_since(at).as_millis() as u64
 }
 
-fn is_recent(at: Instant) -> bool {
+pub(super) fn is_recent(at: Instant) -> bool {
     clock::now().duration_since(at) < KEPT
 }
 
@@ -33,7 +33,7 @@ impl Readers {
     /// Returns what consumers have met, and the ends of the topics that some have begun to read. It may wait for the
     /// lock of a log, and so for the disk.
     pub fn report(&self, replicas: &ReplicaManager) -> (Vec<Reader>, Vec<TopicEnds>) {
-        let mut connections = self.0.lock().clone();
+        let mut connections = self.connections.lock().clone();
         connections.retain(|it| it.closed_at.get().is_none_or(|at| is_recent(*at)));
         let (mut readers, mut begun) = (Vec::new(), Starts::new());
         for connection in connections.iter().rev() {
@@ -68,6 +68,7 @@ impl Connection {
         Some(Reader {
             reading: self.reading(note, partition)?,
             client: Some(self.client.clone()),
+            connection: self.id,
             topic: partition.topic_partition().topic.to_string(),
             first_age_ms: age_ms(note.first_at),
             age_ms: age_ms(note.at),
@@ -117,6 +118,11 @@ impl Connection {
     }
 }
 
+/// Whether transactions have lately ended in the partition. It takes the lock of the log.
+pub(super) fn has_markers(partition: &Partition) -> bool {
+    (partition.log().active_producers().iter()).any(|it| it.coordinator_epoch >= 0)
+}
+
 fn ends(replicas: &ReplicaManager, topics: &Starts) -> Vec<TopicEnds> {
     let mut ends = BTreeMap::<String, Vec<_>>::new();
     let wanted = (replicas.partitions().into_iter())
@@ -124,8 +130,7 @@ fn ends(replicas: &ReplicaManager, topics: &Starts) -> Vec<TopicEnds> {
     for partition in wanted.take(MAX_ENDS) {
         let (log, name) = (partition.log(), partition.topic_partition());
         // Many clients never commit past the marker that ends the last transaction.
-        let has_markers = (log.active_producers().iter()).any(|it| it.coordinator_epoch >= 0);
-        let end = log.last_stable_offset() - i64::from(has_markers);
+        let end = log.last_stable_offset() - i64::from(has_markers(&partition));
         if end > log.log_start_offset() {
             (ends.entry(name.topic.to_string()).or_default()).push((name.partition, end));
         }

@@ -5,7 +5,7 @@ const CLIENTS_POLL_MS = 3000;
 /** How many lines the findings take above every page. */
 const MAX_HEADLINES = 3;
 
-/** The groups that have a finding. */
+/** The groups that have a problem. */
 let troubledGroups = new Set();
 
 const agoText = ms => ms < 1000 ? 'now' : `${ageText(Date.now() - ms)} ago`;
@@ -15,15 +15,15 @@ const aboutLinks = row => [['group', row.group], ['topic', row.topic], ['transac
   .filter(([, name]) => typeof name === 'string')
   .flatMap(([kind, name]) => [` · ${kind} `, link({[kind]: name}, name)]);
 
-/** A group with a finding is not green, however stable it is. */
+/** A group with a problem is not green, however stable it is. */
 function drawGroupState(element) {
   const {group, state} = element.dataset;
   const [kind, sign] = troubledGroups.has(group) ? ['warn', '▲'] : state === 'Stable' ? ['good', '✓'] : ['', ''];
   element.replaceChildren(badge(kind, sign, kind === 'warn' ? `${state}, with a problem` : state));
 }
 
-function showHeadlines({rows, matching, groups}) {
-  const lines = rows.slice(0, matching > MAX_HEADLINES ? MAX_HEADLINES - 1 : MAX_HEADLINES).map(({title, group, topic}) => ({title, group, topic}));
+function showHeadlines({headlines: {rows, matching}, groups}) {
+  const lines = rows.slice(0, matching > MAX_HEADLINES ? MAX_HEADLINES - 1 : MAX_HEADLINES);
   if (matching > lines.length) lines.push({title: plural(matching - lines.length, 'more client problem')});
   keyed(byId('client-health'), [...lines.entries()], line => h('li', {class: 'warn'},
     h('span', {'aria-hidden': 'true'}, `${SIGNS.warn} `), link({view: 'clients'}, line.title), aboutLinks(line)));
@@ -34,7 +34,7 @@ function showHeadlines({rows, matching, groups}) {
 async function watchClients() {
   for (;;) {
     // `watchHealth` reports a node that does not answer.
-    showHeadlines(await call('findings', {}).catch(() => ({rows: [], matching: 0, groups: []})));
+    showHeadlines(await call('findings', {}).catch(() => ({headlines: {rows: [], matching: 0}, groups: []})));
     await pause(CLIENTS_POLL_MS);
     await untilVisible();
   }
@@ -42,26 +42,36 @@ async function watchClients() {
 
 function findingView(row) {
   const parts = [['Who', row.who], ['Observed', row.observed], ['Change', row.change]];
-  return h('article', {class: 'finding'},
-    h('h4', null, row.title, h('span', {class: 'small quiet'}, aboutLinks(row), row.age_ms >= 1000 && ` · ${agoText(row.age_ms)}`)),
+  return h('article', {class: `finding is-${row.severity}`},
+    h('h4', null, row.severity === 'note' && 'Note: ', row.title, h('span', {class: 'small quiet'}, aboutLinks(row), row.age_ms >= 1000 && ` · ${agoText(row.age_ms)}`)),
     row.who && h('dl', null, parts.flatMap(([label, text]) => [h('dt', null, label), h('dd', null, named(text))])));
 }
 
-/** The findings of a group or a topic, hidden while there is none. Without `scope`, those of all clients. */
+function factView({title, lines}) {
+  return h('div', {class: 'fact'}, h('h4', null, named(title)), lines.length > 0 && h('ul', null, lines.map(line => h('li', null, named(line)))));
+}
+
+/** The findings and the facts of a group or a topic, each hidden while there is none. Without `scope`, the findings of all clients. */
 function findingsCard(scope) {
   const [problem, rows, rest] = [problemLine(), h('div', {id: 'findings'}), h('p', {id: 'findings-note', class: 'small quiet'})];
-  const element = card('Client problems', null, problem, rows, rest);
+  const element = card('Problems and notes', null, problem, rows, rest);
   element.hidden = Boolean(scope);
+  const facts = h('div', {id: 'facts'});
+  // A topic's page has its records below, which this must not push out of sight.
+  const factsCard = h('details', {class: 'card facts', hidden: true, open: Boolean(scope?.group)}, h('summary', null, 'Readers, writers and what they wait for'), facts);
   poll('findings', scope || {}, answer => {
     // Drawing a newer age would clear the selection of somebody who is copying a command.
-    if (!answer || (!getSelection().isCollapsed && rows.contains(getSelection().anchorNode))) return;
+    if (!answer || (!getSelection().isCollapsed && [rows, facts].some(part => part.contains(getSelection().anchorNode)))) return;
+    factsCard.hidden = !answer.facts?.length;
+    // Ages change with every answer, which is not worth the highlight of `keyed`.
+    facts.replaceChildren(...(answer.facts || []).map(factView));
     keyed(rows, [...answer.rows.entries()], findingView);
     const more = answer.matching - answer.rows.length;
     say(rest, [!answer.matching && !answer.problems.length && 'None found.', more && `Run highwater doctor to see ${numberText(more)} more.`, answer.hidden].filter(Boolean).join(' '));
     rest.hidden = !rest.textContent;
     element.hidden = Boolean(scope) && !answer.matching;
   }, problem, {every: CLIENTS_POLL_MS});
-  return element;
+  return h('div', {class: 'diagnosis'}, element, factsCard);
 }
 
 const clientColumns = [

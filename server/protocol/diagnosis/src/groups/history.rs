@@ -77,7 +77,7 @@ impl RebalanceCause {
         self.is_unannounced() || matches!(self, Self::Left | Self::PollTimeout | Self::Replaced)
     }
 
-    pub(super) fn is_unannounced(self) -> bool {
+    pub fn is_unannounced(self) -> bool {
         matches!(self, Self::SessionTimeout | Self::RebalanceTimeout)
     }
 }

@@ -1,307 +1,109 @@
-//! Why the members of a group keep coming and going.
-//!
-//! A deployment also makes members leave, time out and join. Two things tell a fault from it: the same process drops
-//! out and returns, or one short-lived member follows another.
+//! The members and offsets of a group, as its coordinator knows them now.
 
-use std::collections::BTreeMap;
+use serde::{Deserialize, Serialize};
 
-use super::stays::{Stay, stays, successive};
-use super::{Cluster, Fetched, GroupCause, GroupReport, Rebalance, RebalanceCause};
-use crate::rules::Certainty;
-use crate::text::{duration, quoted, times};
-use crate::{About, Finding, RECENT_MS};
+use crate::{About, Client, Resource, Viewer};
 
-/// How often a running process must drop out.
-const LAPSES: usize = 2;
-/// How many members must die, or stop at one offset.
-const DEATHS: usize = 3;
-/// How many successive members must leave in good order.
-const LEAVES: usize = 5;
-/// How many rebalances members must ask for within [`RECENT_MS`], while none comes or goes.
-const REQUESTS: usize = 6;
-/// A member that has lasted longer was no victim of a loop.
-const SHORT_STAY_MS: u64 = 2 * 60_000;
-/// The longest pause of a crash loop. Kubernetes waits up to five minutes before a restart.
-const LOOP_PAUSE_MS: u64 = 7 * 60_000;
-/// The shortest interval of a job that runs on a schedule, less its jitter.
-const JOB_PAUSE_MS: u64 = 25_000;
-/// The shortest calm after which a series is over.
-const CALM_MS: u64 = 30_000;
-/// A client's last poll may be this much before its join.
-const JOIN_DELAY_MS: u64 = 1000;
-
-/// The most specific explanation, if there is something to explain.
-pub(super) fn finding(cluster: Cluster<'_>, group: &GroupReport) -> Option<Finding> {
-    let stays = stays(&group.rebalances);
-    polls_rarely(group, &stays)
-        .or_else(|| misses_heartbeats(group, &stays))
-        .or_else(|| dying_at_offset(cluster, group, &stays, Certainty::Probable))
-        .or_else(|| dying(group, &stays))
-        .or_else(|| short_lived(group, &stays))
-        .or_else(|| requested(group))
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GroupDetails {
+    /// Kafka's name of the group's type, such as `classic`.
+    pub group_type: String,
+    /// Kafka's name of the state, such as `PreparingRebalance`.
+    pub state: String,
+    /// How long the group has been in this state, or at least so long.
+    pub state_age_ms: u64,
+    pub is_stable: bool,
+    /// Whether the members divide partitions among them and commit offsets. Share groups, Kafka Streams and Kafka
+    /// Connect's workers do something else, or more.
+    pub has_plain_consumers: bool,
+    /// How much longer a new group waits for further members (`group.initial.rebalance.delay.ms`).
+    pub initial_delay_ms: Option<u64>,
+    /// As many as fit. Those that keep others waiting come first.
+    pub members: Vec<Member>,
+    /// As many as fit.
+    pub commits: Vec<Commit>,
+    /// Whether `commits` has them all.
+    pub has_all_commits: bool,
+    /// In a stable group, the partitions of subscribed topics that no member has.
+    pub unowned: Vec<TopicPartitions>,
+    /// Whether members subscribe to different topics.
+    pub has_mixed_subscriptions: bool,
 }
 
-/// What may also be a job that has not got round to a partition.
-pub(super) fn suspicion(cluster: Cluster<'_>, group: &GroupReport) -> Option<Finding> {
-    dying_at_offset(
-        cluster,
-        group,
-        &stays(&group.rebalances),
-        Certainty::Possible,
-    )
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Member {
+    pub client: Option<Client>,
+    /// The [`member_key`](super::member_key).
+    pub key: u64,
+    /// Whether it has a `group.instance.id`.
+    pub is_static: bool,
+    /// Whether it uses the classic protocol, and so chooses its session timeout.
+    pub is_classic: bool,
+    /// The number of topics to which it subscribes.
+    pub subscriptions: usize,
+    /// Some of these topics.
+    pub topics: Vec<String>,
+    /// Some of its partitions.
+    pub owned: Vec<TopicPartitions>,
+    /// The number of its partitions.
+    pub partitions: usize,
+    /// The time since its last heartbeat; 0 while a request of it is parked.
+    pub silent_ms: u64,
+    /// Whether it has been silent for longer than a running member would be.
+    pub is_overdue: bool,
+    pub session_timeout_ms: u64,
+    /// `max.poll.interval.ms`.
+    pub rebalance_timeout_ms: u64,
+    /// What a rebalance needs of it, and how much longer it has for that.
+    pub awaited: Option<(Awaited, u64)>,
 }
 
-/// Departures that keep happening.
-struct Series<'a> {
-    count: u64,
-    first: &'a Rebalance,
-    last: &'a Rebalance,
+/// A step of a rebalance that a member has yet to take.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Awaited {
+    Join,
+    /// The leader's assignment for all members.
+    Assignment,
+    /// Giving up partitions that are meant for others.
+    Revocation,
 }
 
-impl<'a> Series<'a> {
-    /// The stays since the last pause of `pause_ms`, if there are at least `least` and the next is not overdue.
-    fn ongoing(stays: &[&Stay<'a>], least: usize, pause_ms: u64) -> Option<Self> {
-        let gap_ms = |a: &Stay<'_>, b: &Stay<'_>| a.departure.age_ms.abs_diff(b.departure.age_ms);
-        let stays = stays.chunk_by(|a, b| gap_ms(a, b) < pause_ms).next_back()?;
-        let gaps = stays.windows(2).map(|pair| gap_ms(pair[0], pair[1]));
-        let period_ms = gaps.rev().take(2).max().unwrap_or(0);
-        let calm_ms = period_ms.saturating_mul(2).min(pause_ms).max(CALM_MS);
-        let series = Self {
-            count: stays.len() as u64,
-            first: stays.first()?.departure,
-            last: stays.last()?.departure,
-        };
-        (stays.len() >= least && series.last.age_ms < calm_ms).then_some(series)
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TopicPartitions {
+    pub topic: String,
+    pub partitions: Vec<i32>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Commit {
+    pub topic: String,
+    pub partition: i32,
+    pub offset: i64,
+    pub age_ms: u64,
+    /// For at least so long the offset has been the same. Some clients commit it again every few seconds.
+    pub unchanged_ms: u64,
+}
+
+impl GroupDetails {
+    /// The size, in items of about 100 bytes of a report.
+    pub fn items(&self) -> usize {
+        let of_member = |it: &Member| 3 + it.topics.len() + it.owned.len() + it.partitions / 16;
+        self.members.iter().map(of_member).sum::<usize>() + self.commits.len() + self.unowned.len()
     }
 
-    /// Such as `3 times in the last 40 s`.
-    fn how_often(&self) -> String {
-        let span = duration(self.first.age_ms.max(1000));
-        format!("{} in the last {span}", times(self.count))
-    }
-
-    fn finding(&self, cause: GroupCause, about: About, observed: String, change: &str) -> Finding {
-        let (client, age_ms) = (self.last.client.as_ref(), self.last.age_ms);
-        cause.finding(about, client, age_ms, observed, change)
-    }
-}
-
-/// Whether the process outlived this stay. One that has returned and soon dropped out again is expected back.
-fn is_lapse(stay: &Stay<'_>, timeout_ms: u64) -> bool {
-    let is_return = (stay.arrival).is_some_and(|it| it.cause == RebalanceCause::Returned);
-    stay.has_returned || (is_return && stay.length_ms() / 2 < timeout_ms)
-}
-
-fn polls_rarely(group: &GroupReport, stays: &[Stay<'_>]) -> Option<Finding> {
-    let late = Vec::from_iter(stays.iter().filter(|stay| {
-        let interval_ms = stay.departure.rebalance_timeout_ms;
-        match stay.departure.cause {
-            RebalanceCause::PollTimeout => true,
-            RebalanceCause::SessionTimeout => false,
-            RebalanceCause::RebalanceTimeout => is_lapse(stay, interval_ms),
-            _ => {
-                is_lapse(stay, interval_ms)
-                    && stay.length_ms() >= interval_ms.saturating_sub(JOIN_DELAY_MS)
-                    && interval_ms > 0
-            }
-        }
-    }));
-    let last = late.last()?.departure;
-    let interval_ms = last.rebalance_timeout_ms;
-    let (least, because) = match last.cause {
-        RebalanceCause::PollTimeout => (1, "because"),
-        _ => (LAPSES, "probably because"),
-    };
-    let pause_ms = LOOP_PAUSE_MS.max(interval_ms.saturating_mul(4));
-    let series = Series::ongoing(&late, least, pause_ms)?;
-    Some(series.finding(
-        GroupCause::PollInterval,
-        About::group(&group.id),
-        format!(
-            "It dropped out of the group {}, {because} it did not poll within max.poll.interval.ms \
-             ({interval_ms}). Records that it had not committed are delivered again.",
-            series.how_often()
-        ),
-        "Raise max.poll.interval.ms, or do less between two polls (in Java, lower max.poll.records).",
-    ))
-}
-
-fn session_setting(member: &Rebalance) -> &'static str {
-    if member.is_classic {
-        "session.timeout.ms"
-    } else {
-        "the group's session timeout (such as consumer.session.timeout.ms)"
-    }
-}
-
-fn misses_heartbeats(group: &GroupReport, stays: &[Stay<'_>]) -> Option<Finding> {
-    let silent = successive(stays.iter().filter(|stay| {
-        stay.departure.cause == RebalanceCause::SessionTimeout
-            && is_lapse(stay, stay.departure.session_timeout_ms)
-    }));
-    let series = Series::ongoing(&silent, LAPSES, LOOP_PAUSE_MS)?;
-    Some(series.finding(
-        GroupCause::SessionTimeout,
-        About::group(&group.id),
-        format!(
-            "Its session timed out {}, after {} without a heartbeat, and it came back. The process probably \
-             pauses, or sends heartbeats too rarely.",
-            series.how_often(),
-            duration(series.last.session_timeout_ms)
-        ),
-        &format!(
-            "Raise {}, and keep heartbeat.interval.ms below a third of it. A static member also stops its \
-             heartbeats when it exceeds max.poll.interval.ms.",
-            session_setting(series.last)
-        ),
-    ))
-}
-
-fn is_short(stay: &&Stay<'_>) -> bool {
-    stay.length_ms() < SHORT_STAY_MS
-}
-
-fn is_death(stay: &&Stay<'_>) -> bool {
-    stay.departure.cause.is_unannounced()
-}
-
-/// Whether a consumer that starts at the `committed` offset gets a record.
-fn has_record(cluster: Cluster<'_>, topic: &str, partition: i32, committed: Option<i64>) -> bool {
-    let ends = cluster.0.iter().flat_map(|report| &report.groups.ends);
-    let mut ends = (ends.filter(|ends| ends.topic == topic)).flat_map(|ends| &ends.partitions);
-    let may_start_at_end =
-        || (cluster.readers()).any(|it| it.topic == topic && it.fetched == Fetched::Nothing);
-    ends.any(|&(index, end)| {
-        index == partition && committed.map_or_else(|| !may_start_at_end(), |offset| offset < end)
-    })
-}
-
-/// Whether consumers keep getting the record at `offset`. If not, it may have arrived after the members had left.
-fn is_read_again(cluster: Cluster<'_>, topic: &str, partition: i32, offset: i64) -> bool {
-    let mut ends = cluster.0.iter().flat_map(|report| &report.groups.ends);
-    ends.any(|it| it.topic == topic && it.repeated_starts.contains(&(partition, offset)))
-}
-
-/// Whether a committed offset of any partition has risen between the last of these stays.
-fn has_progressed(stays: &[&Stay<'_>]) -> bool {
-    let mut later = BTreeMap::new();
-    let mut held = (stays.iter().rev().take(DEATHS)).flat_map(|stay| &stay.departure.held);
-    held.any(|held| {
-        held.partitions.iter().any(|&(partition, offset)| {
-            (later.insert((&held.topic, partition), offset)).is_some_and(|next| offset < next)
-        })
-    })
-}
-
-fn dying_at_offset(
-    cluster: Cluster<'_>,
-    group: &GroupReport,
-    stays: &[Stay<'_>],
-    certainty: Certainty,
-) -> Option<Finding> {
-    let mut owners = BTreeMap::<_, Vec<_>>::new();
-    for stay in stays.iter().filter(|stay| !stay.has_returned) {
-        for held in &stay.departure.held {
-            for &(partition, offset) in &held.partitions {
-                // A partition in which members got somewhere is the better suspect, and sorts first.
-                let place = (offset.is_none(), &held.topic, partition, offset);
-                owners.entry(place).or_default().push(stay);
+    pub(super) fn restrict(&mut self, viewer: &Viewer<'_>) {
+        let sees = |topic: &str| viewer.sees_all(&About::topic(topic));
+        self.commits.retain(|commit| sees(&commit.topic));
+        self.unowned.retain(|unowned| sees(&unowned.topic));
+        for member in &mut self.members {
+            member.topics.retain(|topic| sees(topic));
+            member.owned.retain(|owned| sees(&owned.topic));
+            if !viewer.sees(Resource::Cluster) {
+                viewer.hide(&mut member.client);
             }
         }
     }
-    let mut stuck = (owners.into_iter()).filter_map(|((_, topic, partition, offset), owners)| {
-        let died = Vec::from_iter(owners.iter().copied().filter(is_death));
-        // An exception usually closes the consumer. Without any commit, that looks like a job that never commits.
-        let stopped = successive(owners.into_iter().filter(is_short));
-        let series = Series::ongoing(&died, DEATHS, LOOP_PAUSE_MS).or_else(|| {
-            offset.filter(|offset| is_read_again(cluster, topic, partition, *offset))?;
-            Series::ongoing(&stopped, DEATHS, LOOP_PAUSE_MS)
-                .filter(|_| certainty == Certainty::Possible || !has_progressed(&stopped))
-        })?;
-        has_record(cluster, topic, partition, offset).then_some((topic, partition, offset, series))
-    });
-    let (topic, partition, offset, series) = stuck.next()?;
-    let place = |topic: &str, partition: i32, offset: Option<i64>| {
-        let offset = offset.map_or_else(|| "the start".to_owned(), |it| format!("offset {it}"));
-        format!("{offset} of topic {}, partition {partition}", quoted(topic))
-    };
-    let mut places = vec![place(topic, partition, offset)];
-    let others = stuck.by_ref().take(2);
-    places.extend(others.map(|(topic, partition, offset, _)| place(topic, partition, offset)));
-    places.extend(stuck.next().map(|_| "those of more partitions".to_owned()));
-    Some(series.finding(
-        GroupCause::DyingAtOffset,
-        About::group(&group.id).and_topic(topic),
-        format!(
-            "A member stopped {} without committing beyond {}. A record there or soon after probably crashes the \
-             application.",
-            series.how_often(),
-            places.join(", and ")
-        ),
-        "Look at the record with `highwater consume`, and handle its error in the application. To skip it, stop the \
-         members and move the offset with `highwater groups reset`.",
-    ))
-}
-
-fn dying(group: &GroupReport, stays: &[Stay<'_>]) -> Option<Finding> {
-    let died = successive(stays.iter().filter(is_short).filter(is_death));
-    let series = Series::ongoing(&died, DEATHS, LOOP_PAUSE_MS)?;
-    Some(series.finding(
-        GroupCause::SessionTimeout,
-        About::group(&group.id),
-        format!(
-            "A member timed out soon after it had joined, {}. The process probably crashes, is killed, or pauses \
-             for more than {}.",
-            series.how_often(),
-            duration(series.last.session_timeout_ms)
-        ),
-        &format!(
-            "Find out why the process stops, and close the consumer before it exits. If it only pauses, raise {}.",
-            session_setting(series.last)
-        ),
-    ))
-}
-
-fn short_lived(group: &GroupReport, stays: &[Stay<'_>]) -> Option<Finding> {
-    let left = successive(stays.iter().filter(is_short));
-    // A job that has the group to itself disturbs nobody.
-    let is_running = !group.rebalances.last()?.cause.is_departure();
-    let is_alone = group.members <= usize::from(is_running);
-    let pause_ms = if is_alone { JOB_PAUSE_MS } else { RECENT_MS };
-    let series = Series::ongoing(&left, LEAVES, pause_ms)?;
-    Some(series.finding(
-        GroupCause::ShortLivedMembers,
-        About::group(&group.id),
-        format!(
-            "A member joined and went again {}, the last after {}. The application probably keeps restarting, or \
-             makes a new consumer for each piece of work.",
-            series.how_often(),
-            duration(left.last()?.length_ms())
-        ),
-        "Keep one consumer open and subscribed, and poll it within max.poll.interval.ms.",
-    ))
-}
-
-fn requested(group: &GroupReport) -> Option<Finding> {
-    // Kafka Connect's workers, which read no topic as a group, rebalance for each change of a connector.
-    if group.topics.is_empty() {
-        return None;
-    }
-    let latest = group.rebalances.iter().rev();
-    let count = latest
-        .take_while(|it| it.cause == RebalanceCause::Requested && it.age_ms < RECENT_MS)
-        .count();
-    let last = group.rebalances.last().filter(|_| count >= REQUESTS)?;
-    Some(GroupCause::RequestedRebalances.finding(
-        About::group(&group.id),
-        last.client.as_ref(),
-        last.age_ms,
-        format!(
-            "The group rebalanced {count} times in the last {}, although no member came or went. The member \
-             probably keeps changing its subscription.",
-            duration(RECENT_MS)
-        ),
-        "Call subscribe() once, and use pause() and resume() to choose what is read. Narrow a pattern that matches \
-         short-lived topics.",
-    ))
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Rebalance;
+use super::{GroupDetails, Rebalance};
 use crate::transport::known_items;
 use crate::{About, Client, Resource, Viewer};
 
@@ -13,6 +13,8 @@ pub struct GroupsReport {
     pub groups: Vec<GroupReport>,
     /// Those that have been open for [`LONG_TRANSACTION_MS`](super::LONG_TRANSACTION_MS).
     pub transactions: Vec<OpenTransaction>,
+    /// The transactional ids of which the coordinator has lately aborted a transaction for its timeout.
+    pub timed_out: Vec<TimedOutTransaction>,
     #[serde(deserialize_with = "known_items")]
     pub readers: Vec<Reader>,
     /// The led partitions that have records, of topics that a consumer has lately begun to read.
@@ -40,6 +42,10 @@ pub struct GroupReport {
     pub idle: Option<IdleMembers>,
     /// The ids of producers that have offsets of this group in an open transaction.
     pub committing_producers: Vec<i64>,
+    /// `None` if the report has no room for them, or is of a release before 0.1.23.
+    pub details: Option<GroupDetails>,
+    /// Whether topics were left out because the caller may not describe them.
+    pub hides_topics: bool,
 }
 
 /// The members of a stable group that have no partition.
@@ -63,10 +69,24 @@ pub struct OpenTransaction {
     pub timeout_ms: u64,
 }
 
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TimedOutTransaction {
+    pub id: String,
+    /// One of the topics that the last transaction wrote to.
+    pub topic: Option<String>,
+    pub timeout_ms: u64,
+    pub count: u64,
+    pub age_ms: u64,
+}
+
 /// What one connection has met in one topic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reader {
     pub client: Option<Client>,
+    /// As in a [`Cursor`](crate::traffic::Cursor).
+    #[serde(default)]
+    pub connection: u64,
     pub topic: String,
     pub reading: Reading,
     pub first_age_ms: u64,
@@ -131,20 +151,30 @@ impl GroupsReport {
             group.restrict(viewer);
         }
         self.readers.retain_mut(|reader| {
-            reader.client.take_if(|client| !viewer.sees_client(client));
+            viewer.hide_other(&mut reader.client);
             viewer.sees(Resource::Topic(&reader.topic))
         });
         self.ends
             .retain(|ends| viewer.sees(Resource::Topic(&ends.topic)));
         self.transactions
             .retain(|open| viewer.sees_all(&About::transactional_id(&open.id)));
+        self.timed_out.retain_mut(|it| {
+            (it.topic).take_if(|topic| !viewer.sees(Resource::Topic(topic)));
+            viewer.sees_all(&About::transactional_id(&it.id))
+        });
     }
 }
 
 impl GroupReport {
     fn restrict(&mut self, viewer: &Viewer<'_>) {
         let sees_topic = |name: &str| viewer.sees_all(&About::topic(name));
+        let held = self.rebalances.iter().flat_map(|it| &it.held);
+        let mut named = self.topics.iter().chain(held.map(|held| &held.topic));
+        self.hides_topics = named.any(|name| !sees_topic(name));
         self.topics.retain(|name| sees_topic(name));
+        if let Some(details) = &mut self.details {
+            details.restrict(viewer);
+        }
         self.missing_topic.take_if(|name| !sees_topic(name));
         self.idle.take_if(|idle| !sees_topic(&idle.topic));
         for rebalance in &mut self.rebalances {
@@ -152,12 +182,13 @@ impl GroupReport {
         }
         // A coordinator does not know the logins of members, so none counts as the viewer's own.
         if !viewer.sees(Resource::Cluster) {
-            self.clients.clear();
+            let clients = self.clients.iter().filter(|_| viewer.reads_masks);
+            self.clients = clients.map(Client::masked).collect();
             if let Some(idle) = &mut self.idle {
-                idle.client = None;
+                viewer.hide(&mut idle.client);
             }
             for rebalance in &mut self.rebalances {
-                rebalance.client = None;
+                viewer.hide(&mut rebalance.client);
             }
         }
     }

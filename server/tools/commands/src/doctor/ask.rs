@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use futures_util::future::join_all;
 use highwater_cluster_client::admin::{Direct, KafkaError, requests};
 use highwater_diagnosis::text::quoted;
-use highwater_diagnosis::{Query, Scope, transport};
+use highwater_diagnosis::{Query, transport};
+use highwater_doctor::Scope;
 use kafka_protocol::messages::ListGroupsRequest;
 
 use super::survey::{Answer, cluster_of};

@@ -1,4 +1,4 @@
-//! `highwater doctor`: what is wrong with the clients, and what to change. The rules are in [`highwater_diagnosis`].
+//! `highwater doctor`: what is wrong with the clients, and what to change. The rules are in [`highwater_doctor`].
 
 mod ask;
 mod print;
@@ -9,7 +9,7 @@ use std::io::Write;
 use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::Direct;
-use highwater_diagnosis::{Finding, Query, Scope, diagnose, suspicions};
+use highwater_doctor::{Finding, Scope, Section, Severity, examine, facts};
 use serde::Serialize;
 
 use self::survey::{NotAsked, Survey};
@@ -18,18 +18,20 @@ use crate::printable::Printable;
 use crate::short_forms::{Connection, ShortCommand};
 
 const CLIENT_ID: &str = "highwater-doctor";
-/// Only the latest are shown, so that they do not bury the findings.
-const MAX_SUSPICIONS: usize = 5;
 
 #[derive(Debug, Args)]
 pub(crate) struct DoctorArguments {
-    /// Show only what concerns this group
+    /// Show this group's members and offsets, and only the findings that concern it
     #[arg(short, long, value_name = "GROUP")]
     group: Option<String>,
 
-    /// Show only what concerns this topic
+    /// Show this topic's readers and writers, and only the findings that concern it
     #[arg(short, long, value_name = "TOPIC")]
     topic: Option<String>,
+
+    /// Exit with 0 if all findings are notes
+    #[arg(long)]
+    problems_only: bool,
 
     /// Print the result as one JSON object
     #[arg(long)]
@@ -50,6 +52,8 @@ struct Diagnosis {
     notes: Vec<String>,
     /// Whether one of the notes tells of a problem.
     has_noted_problem: bool,
+    /// What is going on in the group or topic that was asked about.
+    facts: Vec<Section>,
 }
 
 impl Diagnosis {
@@ -60,22 +64,10 @@ impl Diagnosis {
             not_asked,
             mut notes,
         } = survey;
-        let all = diagnose(&reports);
-        let possible = suspicions(&reports, &all).into_iter();
-        let possible = possible
-            .filter(|it| scope.includes(it, &reports))
-            .take(MAX_SUSPICIONS);
-        notes.extend(possible.map(|it| {
-            format!(
-                "Possibly harmless, {}: {} {}",
-                it.who, it.observed, it.change
-            )
-        }));
-        let (shown, others): (Vec<_>, Vec<_>) = all
-            .into_iter()
-            .partition(|finding| scope.includes(finding, &reports));
-        findings.extend(shown);
-        if !others.is_empty() {
+        let examination = examine(&reports, scope);
+        findings.extend(examination.findings);
+        notes.extend(examination.remarks.iter().map(Finding::sentence));
+        if examination.has_others {
             notes.push(
                 "There are other findings, which are shown without --group and --topic.".to_owned(),
             );
@@ -99,12 +91,13 @@ impl Diagnosis {
             not_asked,
             notes,
             has_noted_problem,
+            facts: facts(&reports, scope),
         }
     }
 
     /// A fenced broker serves no client, so the result is complete without it, as during a rolling restart.
-    fn is_well(&self) -> bool {
-        self.findings.is_empty()
+    fn is_well(&self, least_severe: Severity) -> bool {
+        self.findings.iter().all(|it| it.severity > least_severe)
             && !self.has_noted_problem
             && !self.asked.is_empty()
             && self.not_asked.iter().all(|broker| broker.is_fenced)
@@ -115,17 +108,18 @@ impl ShortCommand for DoctorArguments {
     async fn run(self, out: &mut dyn Write) -> Result<()> {
         let properties = self.connection.properties()?;
         let bootstrap = Direct::to_each(&self.connection.address(), &properties, CLIENT_ID)?;
-        let query = Query {
-            group: self.group.clone(),
-            ..Query::default()
+        let least_severe = if self.problems_only {
+            Severity::Problem
+        } else {
+            Severity::Note
         };
         let scope = Scope {
             group: self.group,
             topic: self.topic,
         };
-        let (answers, connections) = ask::everywhere(bootstrap, &query).await;
+        let (answers, connections) = ask::everywhere(bootstrap, &scope.query()).await;
         let mut diagnosis = Diagnosis::of(Survey::of(&answers), &scope);
-        if diagnosis.is_well() {
+        if diagnosis.is_well(least_severe) {
             let unknown = ask::unknown_names(&connections, &scope).await;
             diagnosis.has_noted_problem = !unknown.as_ref().is_ok_and(Vec::is_empty);
             diagnosis.notes.extend(unknown.unwrap_or_else(|error| {
@@ -141,7 +135,7 @@ impl ShortCommand for DoctorArguments {
         } else {
             print::diagnosis(&diagnosis, out)?;
         }
-        if !diagnosis.is_well() {
+        if !diagnosis.is_well(least_severe) {
             bail!(Exit(1));
         }
         Ok(())

@@ -2,13 +2,21 @@
 
 use std::io::{self, Write};
 
-use highwater_diagnosis::Finding;
 use highwater_diagnosis::text::{duration, quoted};
+
+use highwater_doctor::{Finding, Severity};
 
 use super::Diagnosis;
 use crate::printable::cell;
 
 pub(super) fn diagnosis(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+    for section in &diagnosis.facts {
+        writeln!(out, "{}", cell(&section.title))?;
+        (section.lines.iter()).try_for_each(|line| writeln!(out, "  {}", cell(line)))?;
+    }
+    if !diagnosis.facts.is_empty() {
+        writeln!(out)?;
+    }
     for finding in &diagnosis.findings {
         let rows = [
             ("Who:", &*finding.who),
@@ -54,20 +62,34 @@ fn heading(finding: &Finding) -> String {
         .iter()
         .filter_map(|(kind, name)| Some(format!("{kind} {}", quoted(name.as_ref()?))));
     let age = (finding.age_ms >= 1000).then(|| format!("{} ago", duration(finding.age_ms)));
-    let title = finding.cause.title();
+    let title = match finding.severity {
+        Severity::Problem => finding.cause.title().to_owned(),
+        _ => format!("Note: {}", finding.cause.title()),
+    };
     match Vec::from_iter(names.chain(age)).join(", ").as_str() {
-        "" => title.to_owned(),
+        "" => title,
         details => format!("{title} ({details})"),
     }
 }
 
 fn summary(diagnosis: &Diagnosis) -> String {
-    let problems = match diagnosis.findings.len() {
-        0 if diagnosis.has_noted_problem => "only the following".to_owned(),
+    let findings = diagnosis.findings.iter();
+    let notes = findings
+        .filter(|it| it.severity != Severity::Problem)
+        .count();
+    let mut problems = match diagnosis.findings.len() - notes {
+        0 if diagnosis.has_noted_problem && notes == 0 => "only the following".to_owned(),
         0 => "no problems".to_owned(),
         1 => "1 problem".to_owned(),
         count => format!("{count} problems"),
     };
+    if notes > 0 {
+        let notes = format!("{notes} note{}", if notes == 1 { "" } else { "s" });
+        problems = match problems.as_str() {
+            "no problems" => notes,
+            _ => format!("{problems} and {notes}"),
+        };
+    }
     match (diagnosis.asked.len(), diagnosis.not_asked.len()) {
         (0, _) => "No broker could be asked.".to_owned(),
         (1, 0) => format!("Asked 1 broker, and found {problems}."),

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use highwater_cluster_client::admin::KafkaError;
-use highwater_diagnosis::{About, Cause, Finding, Report, Symptom, transport};
+use highwater_diagnosis::{About, Report, transport};
+use highwater_doctor::{Cause, Finding, Severity, Symptom};
 use kafka_protocol::messages::DescribeClusterResponse;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use serde::Serialize;
@@ -159,6 +160,7 @@ fn remedy(error: &KafkaError, has_reached_cluster: bool) -> &'static str {
 
 fn wrongly_advertised(broker: &DescribeClusterBroker, reached: &str, failure: &str) -> Finding {
     Finding {
+        severity: Severity::Problem,
         symptom: Symptom::NoConnection,
         cause: Cause::NeverArrives,
         about: About::default(),

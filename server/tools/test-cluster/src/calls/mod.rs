@@ -2,6 +2,7 @@
 //! effect.
 
 mod brokers;
+mod explain;
 mod partitions;
 mod records;
 mod upkeep;

@@ -187,8 +187,9 @@ impl Cluster {
                 outcome => return outcome,
             };
             if Instant::now() >= deadline {
+                let why = self.explain_group(group, topic).await;
                 return Err(CallError::TimedOut(format!(
-                    "after {} s: {lacking}",
+                    "after {} s: {lacking}{why}",
                     PATIENCE.as_secs()
                 )));
             }

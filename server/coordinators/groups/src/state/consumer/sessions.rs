@@ -55,6 +55,14 @@ fn timer_key((group, member): &(GroupId, MemberId)) -> TimerKey {
 }
 
 impl Sessions {
+    /// When a member's session ends, and when its time for a step of a rebalance does.
+    pub(in crate::state) fn deadlines_ms(
+        &self,
+        key: &(GroupId, MemberId),
+    ) -> Option<(i64, Option<i64>)> {
+        (self.0.get(key)).map(|deadlines| (deadlines.session_ms, deadlines.rebalance_ms))
+    }
+
     /// Forgets a member that is in no group any more.
     pub(in crate::state) fn end(&mut self, key: &(GroupId, MemberId), timers: &mut TimerQueue) {
         if let Some(timer_ms) = self.0.remove(key).and_then(|deadlines| deadlines.timer_ms) {

@@ -118,13 +118,27 @@ pub(super) fn group_code(
 
 /// Records the commit of a client that has never joined. With the consumer protocol, even that may have a member id.
 pub(super) fn note_commit(ctx: &RequestContext, commit: &CommitRequest, outcome: &CommitOutcome) {
-    if *outcome == Err(ResponseError::UnknownMemberId)
-        && commit.generation <= 0
-        && ctx.session.group().load(Relaxed) != member_key(&commit.group_id)
-    {
-        let what = What::Group(GroupEvent::CommitFromOutside);
+    /// The partitions that are recorded of a connection's first commit without membership.
+    const MAX_PARTITIONS: usize = 4;
+    if commit.generation > 0 {
+        return;
+    }
+    let (known, as_member) = (ctx.session.group(), member_key(&commit.group_id));
+    if known.load(Relaxed) == as_member {
+        return;
+    }
+    let about = || About::group(&commit.group_id);
+    if *outcome == Err(ResponseError::UnknownMemberId) {
         let reason = "the group has members, and this client is not one of them";
-        ctx.record(About::group(&commit.group_id), what, reason);
+        ctx.record(about(), What::Group(GroupEvent::CommitFromOutside), reason);
+    } else if outcome.is_ok() && (known.compare_exchange(0, !as_member, Relaxed, Relaxed)).is_ok() {
+        for offset in commit.offsets.iter().take(MAX_PARTITIONS) {
+            let event = GroupEvent::CommitsAlone {
+                partition: offset.partition,
+                connection: ctx.connection_id,
+            };
+            ctx.record(about().and_topic(&offset.topic), What::Group(event), "");
+        }
     }
 }
 

@@ -21,6 +21,9 @@ use crate::api::cluster_nodes::{broker_ids, nodes, offline_replicas, reachable};
 use crate::api::coordinator_answer::text;
 use crate::node::ClusterPart;
 
+/// A client that asks for more topics at once is probably no producer, and is not recorded for each.
+const MAX_SOUGHT_TOPICS: usize = 4;
+
 /// From this version on null asks for all topics and an empty list for none.
 const NULL_IS_ALL_FROM: i16 = 1;
 /// From this version on a leader without the client's listener is LISTENER_NOT_FOUND.
@@ -98,6 +101,11 @@ fn answer(
     // After an error a client has a reason to ask again, and one that lists all topics need not want any.
     if !has_errors && (request.topics.as_ref()).is_some_and(|topics| !topics.is_empty()) {
         record_leaders(ctx, response);
+        if response.topics.len() <= MAX_SOUGHT_TOPICS {
+            for name in response.topics.iter().flat_map(|topic| &topic.name) {
+                ctx.record(About::topic(name), What::SoughtTopic, "");
+            }
+        }
     } else if let (Some([]), Some(broker)) = (request.topics.as_deref(), response.brokers.first()) {
         let listener = ctx.listener.name.clone();
         let address = format!("{}:{}", broker.host, broker.port);

@@ -50,6 +50,7 @@ use crate::fetch_session::{
     FetchContext, FetchEpoch, FetchTarget, PartitionKey, SessionRequest, TopicRef,
 };
 use crate::part::RecordsPart;
+use crate::readers::cursor::Stage;
 
 /// The first version that names topics by id.
 const TOPIC_IDS_FROM: i16 = 13;
@@ -86,24 +87,24 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         limits: limits(part, &request),
         next_epoch: epoch_after(request.session_epoch),
         has_idle: false,
+        max_wait_ms: request.max_wait_ms,
         deadline: deadline_after(request.max_wait_ms),
     };
     ctx.session
         .fetches_as_follower(fetch.reader.follower.is_some());
-    let wait = request.max_wait_ms > 0;
-    let mut context = match part.fetch_sessions.begin(
-        session_request(request, ctx.api_version),
-        clock::now_ms(),
-        |id| {
-            part.controller
-                .image()
-                .topic_by_id(TopicId(id))
-                .map(|topic| Arc::clone(&topic.name))
-        },
-    ) {
-        Ok(context) => context,
-        Err(error) => return Reply::Ready(refuse_session(ctx, error)),
-    };
+    let (wait, now_ms) = (request.max_wait_ms > 0, clock::now_ms());
+    let mut context =
+        match part
+            .fetch_sessions
+            .begin(session_request(request, ctx.api_version), now_ms, |id| {
+                part.controller
+                    .image()
+                    .topic_by_id(TopicId(id))
+                    .map(|topic| Arc::clone(&topic.name))
+            }) {
+            Ok(context) => context,
+            Err(error) => return Reply::Ready(refuse_session(ctx, error)),
+        };
     let checked_at = fetch.metadata_offset();
     fetch.enter_session(&mut context);
     fetch.authorize(&context);
@@ -112,6 +113,9 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     let park = wait && !evaluation.is_due(&fetch.limits);
     if !park && !evaluation.is_cold() {
         return Reply::Ready(fetch.answer(context, evaluation));
+    }
+    if fetch.reader.follower.is_none() {
+        fetch.move_cursors(context.targets(), &evaluation, Stage::Parked, now_ms);
     }
     // Copy the rack, since a slice would keep the whole request frame alive while the fetch is parked.
     fetch.reader.rack = StrBytes::from_string(fetch.reader.rack.as_str().to_owned());
@@ -145,6 +149,7 @@ struct Fetch {
     reader: Reader,
     denials: Denials,
     limits: Limits,
+    max_wait_ms: i32,
     deadline: Instant,
     /// The epoch that the session expects next. If the session has another, a later request has begun.
     next_epoch: i32,
@@ -305,7 +310,9 @@ impl Fetch {
         let results = evaluation.results();
         let from_follower = self.reader.follower.is_some();
         evaluation.count_as_sent(from_follower);
+        let now_ms = clock::now_ms();
         if !from_follower {
+            self.move_cursors(context.targets(), &evaluation, Stage::Answered, now_ms);
             self.take_notes(context.targets(), &evaluation);
         }
         let session = match &context {
@@ -316,7 +323,7 @@ impl Fetch {
             context,
             &results,
             from_follower,
-            clock::now_ms(),
+            now_ms,
             response::random_session_id,
         );
         if let Some(session) = session {

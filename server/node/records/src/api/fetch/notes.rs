@@ -1,4 +1,4 @@
-//! What the answer to a consumer's fetch adds to the [notes](crate::readers) of its connection.
+//! What a consumer's fetch adds to the [notes and cursors](crate::readers) of its connection.
 
 use highwater_replication::runtime::read::ReadIsolation;
 use kafka_protocol::ResponseError;
@@ -6,9 +6,49 @@ use kafka_protocol::ResponseError;
 use super::Fetch;
 use super::evaluate::Evaluation;
 use crate::fetch_session::FetchTarget;
+use crate::readers::cursor::{Asked, Stage, Step};
 use crate::readers::{Connection, Met};
 
 impl Fetch {
+    /// Takes no lock and allocates nothing, except for a partition that is new to the connection.
+    pub(super) fn move_cursors(
+        &self,
+        targets: &[FetchTarget],
+        evaluation: &Evaluation,
+        stage: Stage,
+        now_ms: i64,
+    ) {
+        let Some(connection) = Connection::of(&self.ctx) else {
+            return;
+        };
+        let reads_committed = self.reader.isolation == ReadIsolation::LastStable;
+        let asked = Asked {
+            min_bytes: self.limits.min_bytes,
+            max_wait_ms: self.max_wait_ms,
+            reads_committed,
+            has_idle: self.has_idle,
+        };
+        connection.fetching.on_fetch(asked, stage, now_ms);
+        for (target, entry) in targets.iter().zip(&evaluation.entries) {
+            if let (Some(partition), Ok(read)) = (&entry.partition, &entry.outcome)
+                && read.preferred_read_replica.is_none()
+                && let Some(cursor) = self.part.readers.cursor(connection, partition)
+            {
+                let step = Step {
+                    offset: target.fetch_offset,
+                    is_served: stage == Stage::Answered && read.records_bytes() > 0,
+                    log_start: read.log_start_offset,
+                    log_end: if reads_committed {
+                        read.last_stable_offset
+                    } else {
+                        read.high_watermark
+                    },
+                };
+                cursor.on_fetch(step, now_ms);
+            }
+        }
+    }
+
     pub(super) fn take_notes(&self, targets: &[FetchTarget], evaluation: &Evaluation) {
         let Some(connection) = Connection::of(&self.ctx) else {
             return;

@@ -390,7 +390,7 @@ pub(super) fn append_together(
     let mut entries = entries.into_iter().peekable();
     while let Some((position, Validated(first, batch))) = entries.next() {
         // Appends as many of `batches` as the log takes in one write, settles their entries, and returns how many.
-        let mut append = |positions: &[(usize, Entry)], batches: Result<&[_], _>| {
+        let mut append = |positions: &[(usize, Entry)], batches: Result<&[ValidatedBatch], _>| {
             let (partition, mut taken) = (&first.partition, 0);
             // Only the first batch is checked: the log writes others with it only if they follow without a gap.
             let (position, entry) = positions[0];
@@ -400,7 +400,10 @@ pub(super) fn append_together(
                 requests[position].settle(part, ctx, entry, outcome);
                 taken += 1;
             };
+            let leading = batches.as_ref().ok().and_then(|all| all.first());
+            let codec = leading.and_then(|batch| batch.header().compression().ok());
             let mut on_appended = |appended: Appended| {
+                (part.readers).on_written(ctx, partition, &appended.info, codec, now_ms);
                 let records = appended.info.last_offset - appended.info.base_offset + 1;
                 ctx.on_written(&partition.topic_partition().topic, records);
                 settle(Ok(appended));

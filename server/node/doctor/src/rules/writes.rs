@@ -3,9 +3,9 @@
 use kafka_protocol::ResponseError as Error;
 use kafka_protocol::messages::ApiKey;
 
-use super::evidence::Evidence;
-use crate::event::{Event, Limit, What};
-use crate::finding::{Cause, Finding, Symptom};
+use super::evidence::{Evidence, Occurred};
+use crate::{Cause, Finding, Symptom};
+use highwater_diagnosis::{Event, Limit, What};
 
 pub(super) fn bad_batch(evidence: &Evidence<'_>, event: &Event) -> Option<Finding> {
     let What::BadBatch(limit) = event.what else {
@@ -36,11 +36,9 @@ pub(super) fn bad_batch(evidence: &Evidence<'_>, event: &Event) -> Option<Findin
     refused(evidence, event, cause, fault, change)
 }
 
-pub(super) fn other_refusal(evidence: &Evidence<'_>, event: &Event) -> Option<Finding> {
-    let (ApiKey::Produce | ApiKey::InitProducerId, error) = event.what.refusal()? else {
-        return None;
-    };
-    let change = match error {
+/// What a producer must change after this error of Produce or InitProducerId. It recovers from some others by itself.
+pub(super) fn remedy(error: Error) -> Option<&'static str> {
+    Some(match error {
         Error::MessageTooLarge => {
             "Send smaller batches, or raise the topic's max.decompressed.message.bytes."
         }
@@ -57,7 +55,14 @@ pub(super) fn other_refusal(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
             "Lower the producer's transaction.timeout.ms, or raise the broker's transaction.max.timeout.ms."
         }
         _ => return None,
+    })
+}
+
+pub(super) fn other_refusal(evidence: &Evidence<'_>, event: &Event) -> Option<Finding> {
+    let (ApiKey::Produce | ApiKey::InitProducerId, error) = event.what.refusal()? else {
+        return None;
     };
+    let change = remedy(error)?;
     let cause = match error {
         Error::MessageTooLarge | Error::RecordListTooLarge => Cause::TooLarge,
         _ => Cause::RefusedWrite,
@@ -81,7 +86,7 @@ fn refused(
                 && later.about.topic == event.about.topic
                 && later.is_after(event)
         });
-    (event.is_current() && !is_corrected).then(|| {
+    (!is_corrected).then(|| {
         let refused = format!(
             "A write to {} was refused {} {fault}",
             event.about,

@@ -1,19 +1,26 @@
 //! Consumers that wait for an open transaction. A long transaction for which nobody waits is no problem.
 
-use super::{Cluster, GroupCause, GroupEvent, OpenTransaction, Reader, Reading};
-use crate::text::{duration, quoted};
-use crate::{About, Event, Finding, RECENT_MS};
+use highwater_diagnosis::groups::{
+    GroupEvent, LONG_TRANSACTION_MS, OpenTransaction, Reader, Reading,
+};
+use highwater_diagnosis::text::{duration, quoted};
+use highwater_diagnosis::{About, Event, RECENT_MS};
 
-/// The age from which a transaction is reported.
-pub const LONG_TRANSACTION_MS: u64 = 10_000;
-/// The same if no coordinator reports it, which is also so while one fails over.
+use super::GroupCause;
+use super::reading::{groups_of, has_rival};
+use crate::Finding;
+use crate::cluster::Cluster;
+
+/// The age from which a transaction counts if no coordinator reports it: one fails over, or the caller may not see it.
 const UNKNOWN_TRANSACTION_MS: u64 = 30_000;
 /// The same at most while its producer still writes, as one does that commits at intervals.
 const BUSY_TRANSACTION_MS: u64 = 2 * 60_000;
 
-pub(super) fn findings(cluster: Cluster<'_>) -> Vec<Finding> {
+pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for reader in cluster.readers().filter(|reader| reader.is_present()) {
+    // The consumer of a test that has just failed is gone already.
+    let is_present = |it: &&Reader| it.closed_age_ms.is_none_or(|age_ms| age_ms < RECENT_MS);
+    for reader in cluster.readers().filter(is_present) {
         findings.extend(waits_for_records(cluster, reader));
     }
     let waiting = cluster.events_of(GroupEvent::UnstableOffset);
@@ -21,40 +28,33 @@ pub(super) fn findings(cluster: Cluster<'_>) -> Vec<Finding> {
     findings
 }
 
-fn transaction_of(cluster: Cluster<'_>, producer_id: i64) -> Option<&OpenTransaction> {
-    let mut open = cluster.0.iter().flat_map(|it| &it.groups.transactions);
-    open.find(|open| open.producer_id == producer_id)
+/// Whether a producer still writes to any partition, and has ample time left to commit.
+fn is_in_progress(cluster: &Cluster<'_>, producer: i64, age_ms: u64, timeout_ms: u64) -> bool {
+    age_ms < BUSY_TRANSACTION_MS.min(timeout_ms / 2)
+        && cluster.readers().any(|reader| match reader.reading {
+            Reading::HeldBack {
+                producer_id,
+                write_age_ms,
+                ..
+            } => producer_id == producer && write_age_ms < LONG_TRANSACTION_MS / 2,
+            _ => false,
+        })
 }
 
-impl OpenTransaction {
-    /// Whether its producer still writes to any partition, and has ample time left to commit.
-    fn is_in_progress(&self, cluster: Cluster<'_>) -> bool {
-        self.age_ms < BUSY_TRANSACTION_MS.min(self.timeout_ms / 2)
-            && cluster.readers().any(|reader| match reader.reading {
-                Reading::HeldBack {
-                    producer_id,
-                    write_age_ms,
-                    ..
-                } => producer_id == self.producer_id && write_age_ms < LONG_TRANSACTION_MS / 2,
-                _ => false,
-            })
-    }
-
-    fn description(&self) -> String {
-        let (id, age) = (quoted(&self.id), duration(self.age_ms));
-        format!("transaction {id}, which has been open for {age}")
-    }
-
-    fn remedy(&self) -> String {
-        format!(
-            "Have its producer commit or abort, or start a producer with the same transactional.id. Otherwise it is \
-             aborted at its transaction.timeout.ms ({}).",
-            self.timeout_ms
-        )
-    }
+fn description(open: &OpenTransaction) -> String {
+    let (id, age) = (quoted(&open.id), duration(open.age_ms));
+    format!("transaction {id}, which has been open for {age}")
 }
 
-fn waits_for_records(cluster: Cluster<'_>, reader: &Reader) -> Vec<Finding> {
+fn remedy(open: &OpenTransaction) -> String {
+    format!(
+        "Have its producer commit or abort, or start a producer with the same transactional.id. Otherwise it is \
+         aborted at its transaction.timeout.ms ({}).",
+        open.timeout_ms
+    )
+}
+
+fn waits_for_records(cluster: &Cluster<'_>, reader: &Reader) -> Vec<Finding> {
     let Reading::HeldBack {
         partition,
         offset,
@@ -65,10 +65,15 @@ fn waits_for_records(cluster: Cluster<'_>, reader: &Reader) -> Vec<Finding> {
     else {
         return Vec::new();
     };
-    let open = transaction_of(cluster, producer_id);
+    let open = cluster.transaction_of(producer_id);
+    let (age_ms, timeout_ms) = open.map_or((reader.first_age_ms, u64::MAX), |it| {
+        (it.age_ms, it.timeout_ms)
+    });
+    if is_in_progress(cluster, producer_id, age_ms, timeout_ms) {
+        return Vec::new();
+    }
     let (transaction, change) = match open {
-        Some(open) if open.is_in_progress(cluster) => return Vec::new(),
-        Some(open) => (open.description(), open.remedy()),
+        Some(open) => (description(open), remedy(open)),
         None if reader.first_age_ms >= UNKNOWN_TRANSACTION_MS => (
             format!(
                 "a transaction of producer {producer_id}, which has been open for at least {}",
@@ -85,7 +90,14 @@ fn waits_for_records(cluster: Cluster<'_>, reader: &Reader) -> Vec<Finding> {
          cannot get past offset {offset} of {high_watermark}.",
         quoted(&reader.topic)
     );
-    let mut groups = Vec::from_iter(cluster.groups_of(reader).map(|it| Some(it.id.clone())));
+    let mut groups = Vec::from_iter(
+        groups_of(cluster, reader)
+            .iter()
+            .map(|it| Some(it.id.clone())),
+    );
+    if has_rival(cluster, reader, partition) {
+        groups.clear();
+    }
     let is_held_here = |other: &&Reader| {
         other.topic == reader.topic
             && matches!(other.reading, Reading::HeldBack { partition: index, .. } if index == partition)
@@ -108,9 +120,9 @@ fn waits_for_records(cluster: Cluster<'_>, reader: &Reader) -> Vec<Finding> {
     groups.into_iter().map(finding).collect()
 }
 
-fn waits_for_offsets(cluster: Cluster<'_>, event: &Event) -> Option<Finding> {
+fn waits_for_offsets(cluster: &Cluster<'_>, event: &Event) -> Option<Finding> {
     let mut producers = cluster.group_of(event)?.committing_producers.iter();
-    let open = producers.find_map(|id| transaction_of(cluster, *id))?;
+    let open = producers.find_map(|id| cluster.transaction_of(*id))?;
     let about = About {
         transactional_id: Some(open.id.clone()),
         ..event.about.clone()
@@ -122,9 +134,9 @@ fn waits_for_offsets(cluster: Cluster<'_>, event: &Event) -> Option<Finding> {
             event.age_ms,
             format!(
                 "It cannot start, because the group's offsets are part of {}.",
-                open.description()
+                description(open)
             ),
-            open.remedy(),
+            remedy(open),
         )
     })
 }

@@ -5,10 +5,10 @@
 
 use std::net::IpAddr;
 
-use super::evidence::Evidence;
-use crate::event::{Event, What};
-use crate::finding::{Cause, Finding, Symptom};
-use crate::report::{ListenerState, Report};
+use super::evidence::{Evidence, Occurred};
+use crate::{Cause, Finding, Severity, Symptom};
+use highwater_diagnosis::{Event, What};
+use highwater_diagnosis::{ListenerState, Report};
 
 /// A stuck client asks for metadata after each failed connection: at least so often, and at this interval.
 const MIN_REQUESTS: u64 = 4;
@@ -67,7 +67,7 @@ pub(super) fn never_arrives(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
             "In advertised.listeners of broker {broker}, give {listener} a host and port that the client can reach. \
              Clients in different networks need a listener each."
         );
-        event.to_finding(Symptom::NoConnection, Cause::NeverArrives, observed, change)
+        (event.to_finding(Symptom::NoConnection, Cause::NeverArrives, observed, change)).with(Severity::Problem)
     })
 }
 
@@ -78,8 +78,7 @@ pub(super) fn only_bootstrapped(evidence: &Evidence<'_>, event: &Event) -> Optio
     };
     let host = &event.client.as_ref()?.host;
     let mut listeners = evidence.reports.iter().flat_map(|report| &report.listeners);
-    let is_lost = evidence.admits_doubt()
-        && event.age_ms <= SILENCE_MS
+    let is_lost = event.age_ms <= SILENCE_MS
         && !listeners.any(|state| state.name == *listener && is_reachable(state, host));
     is_lost.then(|| {
         let observed = format!(
@@ -87,7 +86,7 @@ pub(super) fn only_bootstrapped(evidence: &Evidence<'_>, event: &Event) -> Optio
             event.detail
         );
         let change = format!("If it cannot reach that address, correct {listener} in advertised.listeners.");
-        event.to_finding(Symptom::NoConnection, Cause::NeverArrives, observed, change)
+        (event.to_finding(Symptom::NoConnection, Cause::NeverArrives, observed, change)).with(Severity::Doubtful)
     })
 }
 

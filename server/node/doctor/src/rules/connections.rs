@@ -1,15 +1,15 @@
 //! Connections that a broker has rejected or closed.
 
-use super::evidence::Evidence;
-use crate::event::{Client, Event, Rejection, What};
-use crate::finding::{Cause, Finding, Symptom};
-use crate::text::{OLD_CLIENT_REMEDY, api_name, quoted};
+use super::evidence::{Evidence, Occurred};
+use crate::{Cause, Finding, Severity, Symptom};
+use highwater_diagnosis::text::{OLD_CLIENT_REMEDY, api_name, quoted};
+use highwater_diagnosis::{Client, Event, Rejection, What};
 
 pub(super) fn rejected(evidence: &Evidence<'_>, event: &Event) -> Option<Finding> {
     let What::Rejected { listener, why } = &event.what else {
         return None;
     };
-    if !event.is_current() || has_logged_in(evidence, event, why) {
+    if has_logged_in(evidence, event, why) {
         return None;
     }
     let detail = &event.detail;
@@ -76,6 +76,7 @@ pub(super) fn rejected(evidence: &Evidence<'_>, event: &Event) -> Option<Finding
             ),
             OLD_CLIENT_REMEDY.to_owned(),
         ),
+        Rejection::Closed { reason } => return Some(closed(event, listener, reason)),
         Rejection::LargeRequest => (
             Cause::TooLarge,
             format!("its Produce request is too large ({detail})"),
@@ -93,6 +94,45 @@ pub(super) fn rejected(evidence: &Evidence<'_>, event: &Event) -> Option<Finding
         event.how_often()
     );
     Some(event.to_finding(symptom, cause, observed, change))
+}
+
+/// `reason` is the word in the broker's log. One that a later release has added gets the general advice.
+fn closed(event: &Event, listener: &str, reason: &str) -> Finding {
+    let (severity, change) = match reason {
+        "too_many_connections_from_address"
+        | "made_room"
+        | "too_many_logins"
+        | "connection_rate"
+        | "no_descriptor_left" => (
+            Severity::Problem,
+            "Reuse clients, and close those that are no longer needed. If all connections are needed, raise the limit.",
+        ),
+        "unsupported_version" => (
+            Severity::Problem,
+            "Lower the Kafka version in the client's configuration.",
+        ),
+        // Port scanners and health probes do this as well as clients with a wrong address.
+        "invalid_frame_length" | "malformed_header" | "malformed_request" | "unknown_api" => (
+            Severity::Doubtful,
+            "This port speaks Kafka's protocol. Check the client's address and security.protocol, or upgrade its library.",
+        ),
+        _ => (
+            Severity::Doubtful,
+            "The client usually connects again by itself. If not, check its log.",
+        ),
+    };
+    let observed = format!(
+        "Listener {listener} closed its connection {} ({reason}): {}.",
+        event.how_often(),
+        event.detail.trim_end_matches('.')
+    );
+    let finding = event.to_finding(
+        Symptom::NoConnection,
+        Cause::ClosedConnection,
+        observed,
+        change.to_owned(),
+    );
+    finding.with(severity.until(event.age_ms))
 }
 
 /// Whether a client whose login failed has logged in since. A client that fails at TLS has no id to be known by.

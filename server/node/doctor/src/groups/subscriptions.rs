@@ -1,16 +1,19 @@
 //! Subscriptions to topics that do not exist. With the consumer protocol, a client need never ask for such a topic.
 
-use super::{Cluster, GroupReport, who};
-use crate::report::TopicProblem;
-use crate::text::{quoted, shell_word};
-use crate::{About, Cause, Finding, Symptom};
+use super::who;
+use crate::cluster::Cluster;
+use crate::{Cause, Finding, Severity, Symptom};
+use highwater_diagnosis::groups::GroupReport;
+use highwater_diagnosis::text::{quoted, shell_word};
+use highwater_diagnosis::{About, TopicProblem};
 
 /// How long it may take until a topic is created for its subscriber.
 const CREATION_MS: u64 = 3000;
 
-pub(super) fn finding(cluster: Cluster<'_>, group: &GroupReport) -> Option<Finding> {
+pub(super) fn finding(cluster: &Cluster<'_>, group: &GroupReport) -> Option<Finding> {
     let topic = group.missing_topic.as_deref()?;
-    let TopicProblem::Missing { nearest } = cluster.0.iter().find_map(|it| it.topics.get(topic))?
+    let TopicProblem::Missing { nearest } =
+        cluster.reports.iter().find_map(|it| it.topics.get(topic))?
     else {
         return None;
     };
@@ -23,7 +26,9 @@ pub(super) fn finding(cluster: Cluster<'_>, group: &GroupReport) -> Option<Findi
     }
     let about = About::group(&group.id).and_topic(topic);
     let is_settled = (group.rebalances.last()).is_none_or(|last| last.age_ms >= CREATION_MS);
-    is_settled.then(|| Finding {
+    let has_reason = (cluster.reports.iter()).any(|it| it.uncreatable.contains_key(topic));
+    (is_settled && !has_reason).then(|| Finding {
+        severity: Severity::Problem,
         symptom: Symptom::NoRecords,
         cause: Cause::UnknownTopic,
         who: who(group.clients.first().filter(|_| group.members == 1), &about),

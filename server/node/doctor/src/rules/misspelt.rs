@@ -1,10 +1,10 @@
 //! A misspelt name that nothing refuses, because the broker creates the topic.
 
-use super::evidence::Evidence;
-use crate::event::{Event, What};
-use crate::finding::{Cause, Finding, Symptom};
-use crate::groups::Fetched;
-use crate::text::quoted;
+use super::evidence::{Evidence, Occurred};
+use crate::{Cause, Finding, Severity, Symptom};
+use highwater_diagnosis::groups::Fetched;
+use highwater_diagnosis::text::quoted;
+use highwater_diagnosis::{Event, What};
 
 /// Similar names may be meant, so it takes a consumer that waits at one of them while none reads the other.
 pub(super) fn created_topic(evidence: &Evidence<'_>, event: &Event) -> Option<Finding> {
@@ -32,13 +32,16 @@ pub(super) fn created_topic(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
         groups
             .clone()
             .any(|it| it.members > 0 && it.topics.contains(name))
+            || evidence.cluster.topic(name).open_cursors().next().is_some()
             || readers.clone().any(|it| {
                 it.topic == *name && it.closed_age_ms.is_none() && it.fetched != Fetched::Never
             })
     };
-    let has_delivered = readers
-        .clone()
-        .any(|it| it.topic == *topic && it.fetched == Fetched::Records);
+    let mut cursors = evidence.cluster.topic(topic).cursors.iter();
+    let has_delivered = cursors.any(|it| !it.delivered.is_empty())
+        || readers
+            .clone()
+            .any(|it| it.topic == *topic && it.fetched == Fetched::Records);
     let is_written = has_since(What::Wrote, topic);
     if has_delivered || (is_written && is_read(topic)) {
         return None;
@@ -49,15 +52,24 @@ pub(super) fn created_topic(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
     } else {
         is_read(topic)
     };
-    (waits || evidence.admits_doubt()).then(|| {
-        let observed = format!(
-            "It asked for topic {}, which was then created automatically. Topic {} also exists, so one of the names is \
+    let severity = if waits {
+        Severity::Problem
+    } else {
+        Severity::Doubtful
+    };
+    let observed = format!(
+        "It asked for topic {}, which was then created automatically. Topic {} also exists, so one of the names is \
              probably misspelt.",
-            quoted(topic),
-            quoted(other)
-        );
-        let change = "Give producers and consumers the same name. With auto.create.topics.enable=false, brokers refuse \
+        quoted(topic),
+        quoted(other)
+    );
+    let change = "Give producers and consumers the same name. With auto.create.topics.enable=false, brokers refuse \
                       a misspelt one.";
-        event.to_finding(Symptom::NoRecords, Cause::MisspeltTopic, observed, change.to_owned())
-    })
+    let finding = event.to_finding(
+        Symptom::NoRecords,
+        Cause::MisspeltTopic,
+        observed,
+        change.to_owned(),
+    );
+    Some(finding.with(severity))
 }

@@ -2,31 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::{Client, Event, RECENT_MS};
-use crate::finding::{Cause, Finding, Symptom};
-use crate::report::Report;
-use crate::text::{duration, times};
+use highwater_diagnosis::text::{duration, times};
+use highwater_diagnosis::{Client, Event, RECENT_MS, Report};
+
+use crate::cluster::Cluster;
+use crate::{Cause, Finding, Severity, Symptom};
 
 /// Brokers are not asked at the same instant, so ages that differ by less say nothing about order.
 const SKEW_MS: u64 = 500;
 
-/// How much a rule demands.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Certainty {
-    /// No healthy application looks like this.
-    Probable,
-    Possible,
-}
-
 pub(super) struct Evidence<'a> {
-    certainty: Certainty,
+    pub(super) cluster: &'a Cluster<'a>,
     pub(super) reports: &'a [Report],
     /// Ordered by client. What the clients of one [family](Client::family) did at several brokers is one event.
     pub(super) events: Vec<Event>,
 }
 
 impl<'a> Evidence<'a> {
-    pub(super) fn of(reports: &'a [Report], certainty: Certainty) -> Self {
+    pub(super) fn of(cluster: &'a Cluster<'a>) -> Self {
+        let reports = cluster.reports;
         let mut all = Vec::from_iter(reports.iter().flat_map(|report| &report.events));
         all.sort_by_key(|event| event.age_ms);
         let mut merged = BTreeMap::new();
@@ -43,15 +37,10 @@ impl<'a> Evidence<'a> {
         }
         let events = merged.into_values().collect();
         Self {
-            certainty,
+            cluster,
             reports,
             events,
         }
-    }
-
-    /// Whether a rule should also tell what a healthy client may do.
-    pub(super) fn admits_doubt(&self) -> bool {
-        self.certainty == Certainty::Possible
     }
 
     /// All events of the client of `event`.
@@ -66,29 +55,49 @@ fn family(event: &Event) -> Option<[&str; 3]> {
     event.client.as_ref().map(Client::family)
 }
 
-impl Event {
-    pub(super) fn is_current(&self) -> bool {
+/// What the rules ask of an event.
+pub(super) trait Occurred {
+    fn is_current(&self) -> bool;
+
+    fn is_after(&self, other: &Self) -> bool;
+
+    /// The time from the first occurrence to the last.
+    fn span_ms(&self) -> u64;
+
+    /// Such as `3 times in 9 s`.
+    fn how_often(&self) -> String;
+
+    /// A problem while the event is current, and afterwards a thing of the past.
+    fn to_finding(
+        &self,
+        symptom: Symptom,
+        cause: Cause,
+        observed: String,
+        change: String,
+    ) -> Finding;
+}
+
+impl Occurred for Event {
+    fn is_current(&self) -> bool {
         self.age_ms <= RECENT_MS
     }
 
-    pub(super) fn is_after(&self, other: &Self) -> bool {
+    fn is_after(&self, other: &Self) -> bool {
         self.age_ms < other.age_ms.saturating_sub(SKEW_MS)
     }
 
-    /// The time from the first occurrence to the last.
-    pub(super) fn span_ms(&self) -> u64 {
+    fn span_ms(&self) -> u64 {
         self.first_age_ms.saturating_sub(self.age_ms)
     }
 
-    /// Such as `3 times in 9 s`.
-    pub(super) fn how_often(&self) -> String {
+    fn how_often(&self) -> String {
         match self.span_ms() {
             0..1000 => times(self.count),
             span_ms => format!("{} in {}", times(self.count), duration(span_ms)),
         }
     }
 
-    pub(super) fn to_finding(
+    fn to_finding(
         &self,
         symptom: Symptom,
         cause: Cause,
@@ -96,6 +105,7 @@ impl Event {
         change: String,
     ) -> Finding {
         Finding {
+            severity: Severity::Problem.until(self.age_ms),
             symptom,
             cause,
             about: self.about.clone(),

@@ -1,9 +1,11 @@
 //! Selects the findings that concern a group or a topic.
 
+use highwater_diagnosis::text::clip;
+use highwater_diagnosis::{Query, Report};
 use serde::Deserialize;
 
-use crate::text::clip;
-use crate::{Finding, Report, Symptom};
+use crate::cluster::topics_of;
+use crate::{Cause, Finding, Symptom};
 
 /// What a user asks about. The default is everything.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -14,12 +16,36 @@ pub struct Scope {
 }
 
 impl Scope {
+    /// What to ask the brokers.
+    pub fn query(&self) -> Query {
+        Query {
+            group: self.group.clone(),
+            topic: self.topic.clone(),
+            reads_masks: true,
+            with_clients: false,
+        }
+    }
+
+    pub(crate) fn is_everything(&self) -> bool {
+        self.group.is_none() && self.topic.is_none()
+    }
+
     /// A fetch does not name its group, and a join names no topic. So a group also has the findings of those who read
     /// its topics, and a topic has those of its groups.
-    pub fn includes(&self, finding: &Finding, reports: &[Report]) -> bool {
+    pub(crate) fn includes(&self, finding: &Finding, reports: &[Report]) -> bool {
+        // No group and no transaction works without its coordinator's topic.
+        if finding.cause == Cause::TopicNotCreated
+            && finding
+                .about
+                .topic
+                .as_ref()
+                .is_some_and(|it| it.starts_with("__"))
+        {
+            return true;
+        }
         let reads = |group: &String, topic: &String| {
             let mut groups = reports.iter().flat_map(|report| &report.groups.groups);
-            groups.any(|it| it.id == *group && it.topics.contains(topic))
+            groups.any(|it| it.id == *group && topics_of(it).any(|it| it == topic))
         };
         let lookalike = |topic: &String| reports.iter().find_map(|it| it.lookalikes.get(topic));
         let (group, topic) = (&finding.about.group, &finding.about.topic);
@@ -44,9 +70,11 @@ impl Scope {
 
 #[cfg(test)]
 mod tests {
+    use highwater_diagnosis::About;
+    use highwater_diagnosis::groups::GroupReport;
+
     use super::*;
-    use crate::groups::GroupReport;
-    use crate::{About, Cause};
+    use crate::Severity;
 
     #[test]
     fn a_group_and_its_topic_share_what_keeps_it_from_reading() {
@@ -80,6 +108,7 @@ mod tests {
         ] {
             let (who, observed, change, age_ms) = Default::default();
             let finding = Finding {
+                severity: Severity::Problem,
                 symptom,
                 cause: Cause::MissingAcl,
                 about,

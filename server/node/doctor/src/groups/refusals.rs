@@ -3,8 +3,12 @@
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 
-use super::{Cluster, GroupCause, GroupEvent, GroupReport, Rebalance, RebalanceCause, may_be_same};
-use crate::{Event, Finding, RECENT_MS, What};
+use highwater_diagnosis::groups::{GroupEvent, GroupReport, Rebalance, RebalanceCause};
+use highwater_diagnosis::{Event, RECENT_MS, What};
+
+use super::GroupCause;
+use crate::cluster::{Cluster, may_be_same};
+use crate::{Finding, Severity};
 
 /// Any rebalance may refuse a commit. It is a problem if that goes on for so long, and none succeeds.
 const REFUSED_FOR_MS: u64 = 10_000;
@@ -14,11 +18,9 @@ const COMMITS: [i16; 2] = [ApiKey::OffsetCommit as i16, ApiKey::TxnOffsetCommit 
 /// A cause, and what to change.
 type Advice = (GroupCause, &'static str);
 
-pub(super) fn findings(cluster: Cluster<'_>) -> impl Iterator<Item = Finding> {
+pub(super) fn findings(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
     // An outsider's commit is also recorded as a refusal, which says less.
-    let mut recent = Vec::from_iter(
-        (cluster.events()).filter(|it| it.age_ms < RECENT_MS && it.about.group.is_some()),
-    );
+    let mut recent = Vec::from_iter((cluster.events()).filter(|it| it.about.group.is_some()));
     recent.sort_by_key(|event| (matches!(event.what, What::Refused { .. }), event.age_ms));
     recent.into_iter().filter_map(move |event| {
         let (cause, change) = advice(cluster, event)?;
@@ -31,11 +33,33 @@ pub(super) fn findings(cluster: Cluster<'_>) -> impl Iterator<Item = Finding> {
         };
         let observed = format!("{refused}: {}.", event.detail.trim_end_matches('.'));
         let (about, client) = (event.about.clone(), event.client.as_ref());
-        Some(cause.finding(about, client, event.age_ms, observed, change))
+        let finding = cause.finding(about, client, event.age_ms, observed, change);
+        Some(finding.with(Severity::Problem.until(event.age_ms)))
     })
 }
 
-fn advice(cluster: Cluster<'_>, event: &Event) -> Option<Advice> {
+/// Whether the rules here tell of this refused request, or know that it has been corrected.
+pub(crate) fn explains_refusal(cluster: &Cluster<'_>, event: &Event) -> bool {
+    let What::Refused { code, .. } = event.what else {
+        return false;
+    };
+    let says_more = |other: &Event| match other.what {
+        What::Group(GroupEvent::RefusedJoin { code: of_join }) => {
+            of_join == code
+                && ResponseError::try_from_code(code)
+                    .and_then(self::of_join)
+                    .is_some()
+        }
+        What::Group(GroupEvent::CommitFromOutside) => code == ResponseError::UnknownMemberId.code(),
+        _ => false,
+    };
+    let mut events = cluster.events();
+    event.about.group.is_some()
+        && (advice(cluster, event).is_some()
+            || events.any(|it| says_more(it) && it.about == event.about))
+}
+
+fn advice(cluster: &Cluster<'_>, event: &Event) -> Option<Advice> {
     let group = || cluster.group_of(event);
     match event.what {
         What::Group(GroupEvent::CommitFromOutside) => of_outsider(event, group()?),
@@ -68,6 +92,7 @@ fn caused_by<'a>(
 }
 
 fn has_joined_since(event: &Event, group: Option<&GroupReport>) -> bool {
+    // The refused client may try again, while another with its id joins. Then the next refusal brings the finding back.
     caused_by(event, group).any(|it| it.cause.is_arrival() && it.age_ms < event.age_ms)
 }
 

@@ -1,13 +1,17 @@
-//! Producers that are started too often.
+//! Producers that are started too often, or whose transactions are taken from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_protocol::ResponseError::{InvalidProducerEpoch, ProducerFenced};
 
-use super::evidence::Evidence;
-use crate::event::{Event, What};
-use crate::finding::{Cause, Finding, Symptom};
-use crate::text::{quoted, times};
+use super::evidence::{Evidence, Occurred};
+use crate::cluster::SKEW_MS;
+use crate::words::counted;
+use crate::{Cause, Finding, Severity, Symptom};
+use highwater_diagnosis::About;
+use highwater_diagnosis::groups::TimedOutTransaction;
+use highwater_diagnosis::text::{quoted, times};
+use highwater_diagnosis::{Event, What};
 
 /// So many connections that each wrote one record and closed are a habit.
 const MIN_CLOSED: u64 = 15;
@@ -31,21 +35,30 @@ pub(super) fn fenced(evidence: &Evidence<'_>) -> Vec<Finding> {
 
 fn fenced_id(evidence: &Evidence<'_>, id: &str, events: &[&Event]) -> Option<Finding> {
     let refusals = events.iter().filter(|event| {
-        event.is_current()
-            && matches!(
-                event.what.refusal(),
-                Some((_, ProducerFenced | InvalidProducerEpoch))
-            )
+        matches!(
+            event.what.refusal(),
+            Some((_, ProducerFenced | InvalidProducerEpoch))
+        )
     });
     let starts = (events.iter()).filter(|event| event.what == What::TookTransactionalId);
     let last = refusals.clone().min_by_key(|event| event.age_ms)?;
+    let refusals = refusals.filter(|event| event.is_current() == last.is_current());
     let first_age_ms = refusals.clone().map(|event| event.first_age_ms).max()?;
-    // In a deployment the old instance is fenced, and ends. It neither stays nor takes the id back.
-    let is_taken_back = starts.clone().any(|start| start.age_ms < first_age_ms);
-    if !is_taken_back && !last.is_connected && !evidence.admits_doubt() {
+    let started: u64 = starts.clone().map(|start| start.count).sum();
+    // A producer is also fenced by its own timeout, and then starts again.
+    if all_timed_out(evidence).any(|it| {
+        it.id == id && it.age_ms + SKEW_MS >= last.age_ms && it.count.saturating_add(1) >= started
+    }) {
         return None;
     }
-    let (id, started) = (quoted(id), starts.clone().map(|start| start.count).sum());
+    // In a deployment the old instance is fenced, and ends. It neither stays nor takes the id back.
+    let is_taken_back = starts.clone().any(|start| start.age_ms < first_age_ms);
+    let severity = if is_taken_back || last.is_connected {
+        Severity::Problem
+    } else {
+        Severity::Doubtful
+    };
+    let id = quoted(id);
     let own_id = "Give each running producer a transactional.id of its own.";
     let (observed, change) = if is_taken_back && started > 2 {
         (
@@ -75,7 +88,53 @@ fn fenced_id(evidence: &Evidence<'_>, id: &str, events: &[&Event]) -> Option<Fin
     );
     finding.who = Vec::from_iter(names.into_iter().take(3)).join(" and ");
     finding.about.topic = events.iter().find_map(|event| event.about.topic.clone());
-    Some(finding)
+    Some(finding.with(severity.until(last.age_ms)))
+}
+
+fn all_timed_out<'a>(
+    evidence: &Evidence<'a>,
+) -> impl Iterator<Item = &'a TimedOutTransaction> + use<'a> {
+    evidence.reports.iter().flat_map(|it| &it.groups.timed_out)
+}
+
+/// The transaction of a producer that has crashed times out as well, so it takes a sign of life to be sure.
+pub(super) fn timed_out(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let findings = all_timed_out(evidence).map(|it| {
+        let events = evidence.events.iter();
+        let events = events.filter(|event| event.about.transactional_id.as_ref() == Some(&it.id));
+        let refusal = (events.clone())
+            .filter(|event| event.what.refusal().is_some() && event.age_ms <= it.age_ms + SKEW_MS)
+            .min_by_key(|event| event.age_ms);
+        let starts = events.filter(|event| event.what == What::TookTransactionalId);
+        let start = starts.min_by_key(|event| event.age_ms);
+        let still_runs = start.is_some_and(|start| start.is_connected && start.age_ms > it.age_ms);
+        let (severity, why) = match refusal {
+            Some(_) => (Severity::Problem, "The producer went on too late, and was refused"),
+            None if still_runs => (Severity::Problem, "The producer is connected, and has neither committed nor aborted"),
+            None => (
+                if it.count > 1 { Severity::Note } else { Severity::Doubtful },
+                "The producer crashed, or ended without a commit",
+            ),
+        };
+        let age_ms = refusal.map_or(it.age_ms, |event| event.age_ms.min(it.age_ms));
+        Finding {
+            severity: severity.until(age_ms),
+            symptom: Symptom::WritesFail,
+            cause: Cause::TransactionTimeout,
+            about: About { topic: it.topic.clone(), ..About::transactional_id(&it.id) },
+            who: refusal.or(start).map_or_else(|| "a producer".to_owned(), Event::who),
+            observed: format!(
+                "The broker aborted {} of transactional id {} for outlasting transaction.timeout.ms ({}). {why}. \
+                 Consumers with read_committed never get these records.",
+                counted(it.count, "transaction"),
+                quoted(&it.id),
+                it.timeout_ms
+            ),
+            change: "Commit each transaction sooner, or raise the producer's transaction.timeout.ms.".to_owned(),
+            age_ms,
+        }
+    });
+    findings.collect()
 }
 
 pub(super) fn one_for_each_record(evidence: &Evidence<'_>) -> Vec<Finding> {
@@ -104,7 +163,7 @@ pub(super) fn one_for_each_record(evidence: &Evidence<'_>) -> Vec<Finding> {
         );
         let change = "Create one producer and reuse it for all records, so that it keeps its connections and can \
                       batch (linger.ms).";
-        Some(event.to_finding(Symptom::WritesFail, Cause::ProducerPerRecord, observed, change.to_owned()))
+        Some(event.to_finding(Symptom::WritesFail, Cause::ProducerPerRecord, observed, change.to_owned()).with(Severity::Note))
     });
     findings.collect()
 }

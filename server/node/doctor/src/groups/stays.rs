@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Rebalance, RebalanceCause};
+use highwater_diagnosis::groups::{Rebalance, RebalanceCause};
 
 /// The time from a member's join to its departure.
 pub(super) struct Stay<'a> {
@@ -14,7 +14,7 @@ pub(super) struct Stay<'a> {
 }
 
 impl Stay<'_> {
-    fn start_age_ms(&self) -> u64 {
+    pub(super) fn start_age_ms(&self) -> u64 {
         self.arrival.map_or(u64::MAX, |arrival| arrival.age_ms)
     }
 

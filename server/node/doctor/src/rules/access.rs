@@ -2,16 +2,16 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use super::evidence::Evidence;
-use crate::event::{Event, What};
-use crate::finding::{Cause, Finding, Symptom};
-use crate::text::{quoted, shell_word};
+use super::evidence::{Evidence, Occurred};
+use crate::{Cause, Finding, Severity, Symptom};
+use highwater_diagnosis::text::{quoted, shell_word};
+use highwater_diagnosis::{Event, What};
 
 pub(super) fn missing_acl(_: &Evidence<'_>, event: &Event) -> Option<Finding> {
     let What::Denied(denial) = &event.what else {
         return None;
     };
-    let user = &event.client.as_ref().filter(|_| event.is_current())?.user;
+    let user = &event.client.as_ref()?.user;
     let (resource, option) = match event.about.resources().next() {
         Some((kind, name)) => (
             format!("{kind} {}", quoted(name)),
@@ -58,9 +58,6 @@ pub(super) fn quota(evidence: &Evidence<'_>, event: &Event) -> Option<Finding> {
     let What::Throttled { quota } = &event.what else {
         return None;
     };
-    if !event.is_current() {
-        return None;
-    }
     let observed = format!(
         "It exceeded its quota {quota} and was throttled {}, last for {}.",
         event.how_often(),
@@ -78,5 +75,6 @@ pub(super) fn quota(evidence: &Evidence<'_>, event: &Event) -> Option<Finding> {
     if let (Symptom::WritesFail, Some(last)) = (symptom, writes.min_by_key(|each| each.age_ms)) {
         finding.about = last.about.clone();
     }
-    Some(finding)
+    // Somebody has set the quota, and may want just this.
+    Some(finding.with(Severity::Note.until(event.age_ms)))
 }

@@ -1,0 +1,283 @@
+//! Groups whose committed offset stays behind, although nothing is refused and nobody drops out.
+//!
+//! The commit alone says little: a group may commit rarely, keep its offsets elsewhere, or have only a transaction's
+//! marker left. What its reader does tells more:
+//!
+//! | the reader | ordinary causes |
+//! |---|---|
+//! | fetches one offset again and again | it fails on that record and seeks back |
+//! | has stopped fetching | the partition is paused, the handler is blocked, or `poll()` throws for one record |
+//! | reads on | it commits rarely or never, or its library fetches ahead of a blocked handler |
+//! | has read all, and committed all but one | it commits a record's own offset, or fails on the last record |
+
+use std::collections::BTreeSet;
+
+use highwater_diagnosis::About;
+use highwater_diagnosis::groups::{Commit, GroupDetails, GroupReport, Member};
+use highwater_diagnosis::text::{duration, quoted, times};
+use highwater_diagnosis::traffic::{Cursor, LogRange};
+
+use super::GroupCause;
+use super::waits::is_silent;
+use crate::cluster::{Cluster, SKEW_MS, commit, delivered_ms, may_be_same, may_belong, topics_of};
+use crate::words::{ago, counted, partition_name};
+use crate::{Finding, Severity};
+
+/// Twice the default interval of automatic commits. A standstill of this length is worth a remark.
+const STILL_MS: u64 = 10_000;
+/// A standstill of this length counts. Spring's ten attempts at a record, or a sink's pause, are shorter.
+const STUCK_MS: u64 = 30_000;
+
+const LOOK_AT_THE_RECORD: &str = "Look at the record with `highwater consume`, and at the application's log. To skip \
+     it, stop the members and move the offset with `highwater groups reset`.";
+
+pub(super) fn findings(cluster: &Cluster<'_>, group: &GroupReport) -> Vec<Finding> {
+    let Some(details) = group.details.as_ref().filter(|it| it.has_plain_consumers) else {
+        return Vec::new();
+    };
+    let mut findings = Vec::new();
+    for commit in &details.commits {
+        findings.extend(one_short(cluster, group, commit));
+    }
+    let running = (details.members.iter()).filter(|it| details.is_stable && !is_silent(it));
+    for member in running {
+        for owned in &member.owned {
+            let topic = cluster.topic(&owned.topic);
+            let logs = owned.partitions.iter().filter_map(|it| topic.logs.get(it));
+            let topic = &owned.topic;
+            findings.extend(logs.filter_map(|log| {
+                Owned {
+                    cluster,
+                    group,
+                    details,
+                    member,
+                    topic,
+                    log,
+                }
+                .finding()
+            }));
+        }
+    }
+    if details.has_all_commits {
+        let topics = BTreeSet::from_iter(topics_of(group)).into_iter();
+        let new = topics.filter(|topic| !details.commits.iter().any(|it| it.topic == *topic));
+        findings.extend(new.filter_map(|topic| never_commits(cluster, group, topic)));
+    }
+    findings
+}
+
+/// A partition of a member that sends its heartbeats in a stable group.
+struct Owned<'a> {
+    cluster: &'a Cluster<'a>,
+    group: &'a GroupReport,
+    details: &'a GroupDetails,
+    member: &'a Member,
+    topic: &'a str,
+    log: &'a LogRange,
+}
+
+impl Owned<'_> {
+    fn finding(&self) -> Option<Finding> {
+        let (log, stable_ms) = (self.log, self.details.state_age_ms);
+        let commit = commit(self.group, self.topic, log.partition);
+        if commit.is_none() && !self.details.has_all_commits {
+            return None;
+        }
+        let still_ms = commit.map_or(stable_ms, |it| it.unchanged_ms.min(stable_ms));
+        // The partition's previous owner may have the same client id, and still be connected.
+        let cursors = self.cluster.topic(self.topic).open_cursors().filter(|it| {
+            it.partition == log.partition
+                && may_be_same(it.client.as_ref(), self.member.client.as_ref())
+                && (it.fetch_age_ms + SKEW_MS <= stable_ms
+                    || it.start.age_ms <= stable_ms + SKEW_MS)
+        });
+        let cursors = Vec::from_iter(cursors);
+        let own = cursors.iter().map(|it| it.position).min();
+        let offset = commit
+            .map(|it| it.offset)
+            .or(own)
+            .unwrap_or(0)
+            .max(log.start);
+        // Many clients never commit past the marker that ends the last transaction.
+        if offset >= log.stable_end - i64::from(log.has_markers) || still_ms < STILL_MS {
+            return None;
+        }
+        let of_cursor = |cursor: &&Cursor| {
+            (self.repeats(cursor, offset, still_ms))
+                .or_else(|| self.has_stopped(Some(cursor), offset, still_ms))
+                .or_else(|| self.reads_on(cursor, commit?, still_ms))
+        };
+        let findings = cursors.iter().map(of_cursor);
+        match commit {
+            _ if cursors.is_empty() => self.has_stopped(None, offset, still_ms),
+            Some(_) => findings.flatten().min_by_key(|it| it.severity),
+            // Without a commit that stands still, nothing says which of several readers is the member.
+            None => findings
+                .collect::<Option<Vec<_>>>()?
+                .into_iter()
+                .max_by_key(|it| it.severity),
+        }
+    }
+
+    fn stuck(&self, severity: Severity, observed: String, change: &str) -> Finding {
+        let about = About::group(&self.group.id).and_topic(self.topic);
+        let observed = observed + &self.cluster.topic(self.topic).codec_doubt();
+        let client = self.member.client.as_ref();
+        (GroupCause::StuckAtOffset.finding(about, client, 0, observed, change)).with(severity)
+    }
+
+    fn repeats(&self, cursor: &Cursor, offset: i64, still_ms: u64) -> Option<Finding> {
+        let again = cursor
+            .repetition
+            .filter(|it| it.count >= 2 && it.age_ms < STUCK_MS)?;
+        let has_commit = commit(self.group, self.topic, self.log.partition).is_some();
+        if has_commit && again.offset < offset {
+            return None;
+        }
+        let span_ms = again
+            .first_age_ms
+            .saturating_sub(again.age_ms)
+            .min(still_ms);
+        let severity = if span_ms >= STUCK_MS {
+            Severity::Problem
+        } else {
+            Severity::Doubtful
+        };
+        let observed = format!(
+            "It has gone back to offset {} of {} {} in {}, and commits nothing beyond. The application probably fails \
+             on a record there and tries it again, or keeps seeking to that offset.",
+            again.offset,
+            partition_name(self.topic, self.log.partition),
+            times(again.count),
+            duration(again.first_age_ms)
+        );
+        Some(self.stuck(severity, observed, LOOK_AT_THE_RECORD))
+    }
+
+    fn has_stopped(&self, cursor: Option<&Cursor>, offset: i64, still_ms: u64) -> Option<Finding> {
+        let stopped_ms = cursor.map_or(still_ms, |it| it.fetch_age_ms.min(still_ms));
+        if stopped_ms < STILL_MS || (cursor.is_none() && !self.cluster.has_all_cursors()) {
+            return None;
+        }
+        // A consumer may work off one partition after the other, and some fetch with another client id than they join.
+        let works_elsewhere = self
+            .details
+            .commits
+            .iter()
+            .any(|it| it.unchanged_ms < stopped_ms);
+        let readers = self.cluster.topic(self.topic).open_cursors();
+        let mut readers = readers.filter(|it| it.partition == self.log.partition);
+        let may_be_other = cursor.is_none() && readers.any(|it| it.fetch_age_ms < stopped_ms);
+        let severity = if stopped_ms < STUCK_MS
+            || works_elsewhere
+            || may_be_other
+            || self.group.hides_topics
+        {
+            Severity::Doubtful
+        } else if stopped_ms > self.member.rebalance_timeout_ms {
+            // It would have been thrown out if it were only slow.
+            Severity::Problem
+        } else {
+            Severity::Note
+        };
+        let observed = format!(
+            "It sends heartbeats, but has not got past offset {offset} of {} nor fetched there for {}, with {} \
+             waiting. The partition is paused, or the application is busy, does not poll, or gets an error for that \
+             record at every poll, such as from a deserializer.",
+            partition_name(self.topic, self.log.partition),
+            duration(stopped_ms),
+            counted(self.log.stable_end - offset, "record")
+        );
+        Some(self.stuck(severity, observed, LOOK_AT_THE_RECORD))
+    }
+
+    fn reads_on(&self, cursor: &Cursor, commit: &Commit, still_ms: u64) -> Option<Finding> {
+        // One record short has a rule of its own, and aborted records need no commit.
+        delivered_ms(cursor, commit.offset.saturating_add(1))
+            .filter(|for_ms| *for_ms >= STILL_MS && !self.log.has_aborts)?;
+        let observed = format!(
+            "It has fetched up to offset {} of {}, but its commit has stayed at offset {} for {}. It commits rarely or \
+             no longer, or its library fetches ahead while the application is stuck at that record.",
+            cursor.position,
+            partition_name(self.topic, self.log.partition),
+            commit.offset,
+            duration(still_ms)
+        );
+        let change = "Check in the application's log that it gets on, and that it commits what it has processed.";
+        Some(self.stuck(Severity::Doubtful, observed, change))
+    }
+}
+
+/// The group has been sent the last record of a partition, and has then committed that record's own offset.
+fn one_short(cluster: &Cluster<'_>, group: &GroupReport, commit: &Commit) -> Option<Finding> {
+    let topic = cluster.topic(&commit.topic);
+    let log = topic.logs.get(&commit.partition)?;
+    if log.has_markers || commit.offset != log.end - 1 {
+        return None;
+    }
+    let cursors = topic
+        .cursors_in(commit.partition)
+        .filter(|it| may_belong(it, group));
+    let cursors = cursors.filter(|it| {
+        delivered_ms(it, commit.offset).is_some_and(|for_ms| for_ms + SKEW_MS >= commit.age_ms)
+    });
+    let last = cursors.clone().min_by_key(|it| it.start.age_ms)?;
+    // Java commits its position also while it processes a record, but only the record's next attempt starts there.
+    let is_repeated = cursors.clone().count() > 1
+        && last.start.offset == commit.offset
+        && commit.age_ms < last.start.age_ms
+        && (last.closed_age_ms.is_some() || last.start.age_ms >= SKEW_MS);
+    let severity = match last.closed_age_ms {
+        closed_age_ms if is_repeated => Severity::Note.until(closed_age_ms.unwrap_or(0)),
+        None if commit.unchanged_ms < STILL_MS => return None,
+        _ => Severity::Doubtful,
+    };
+    let finding = GroupCause::CommitsOneShort.finding(
+        About::group(&group.id).and_topic(&commit.topic),
+        last.client.as_ref(),
+        last.closed_age_ms.unwrap_or(0),
+        format!(
+            "It has got the last record of {}, at offset {}, and has committed that same offset, so the record is \
+             delivered again at each start. It probably commits a record's own offset, or else never finishes this \
+             record.",
+            partition_name(&commit.topic, commit.partition),
+            commit.offset
+        ),
+        "Commit the offset of the next record to read, which is the processed record's offset + 1.",
+    );
+    Some(finding.with(severity))
+}
+
+/// A group may keep its offsets elsewhere, or want all records at each start, so this never counts.
+fn never_commits(cluster: &Cluster<'_>, group: &GroupReport, name: &str) -> Option<Finding> {
+    let topic = cluster.topic(name);
+    let own = topic.cursors.iter().filter(|it| may_belong(it, group));
+    let served = own.filter(|it| {
+        delivered_ms(it, it.start.offset)
+            .is_some_and(|ms| ms >= STILL_MS || it.closed_age_ms.is_some())
+    });
+    let last = served.min_by_key(|it| (it.closed_age_ms, it.start.age_ms))?;
+    let has_stopped = last.closed_age_ms.is_some() || last.fetch_age_ms >= STILL_MS;
+    let causes = if has_stopped {
+        format!(
+            " It has stopped fetching: either it ended before a commit, or it failed on these records.{}",
+            topic.codec_doubt()
+        )
+    } else {
+        String::new()
+    };
+    let finding = GroupCause::NoCommits.finding(
+        About::group(&group.id).and_topic(name),
+        last.client.as_ref(),
+        last.closed_age_ms.unwrap_or(0),
+        format!(
+            "It started {} and got records of topic {}, but the group has committed no offset there. So its next \
+             start follows auto.offset.reset, and repeats or skips records.{causes}",
+            ago(last.start.age_ms),
+            quoted(name)
+        ),
+        "Unless it stores its offsets elsewhere, commit or mark each processed record, or set enable.auto.commit=true, \
+         and close the consumer before the process ends.",
+    );
+    Some(finding.with(Severity::Doubtful))
+}

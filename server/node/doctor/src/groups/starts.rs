@@ -1,0 +1,278 @@
+//! Consumers that get nothing because of where they started.
+//!
+//! A start at the end has three ordinary causes: a group without an offset and `auto.offset.reset=latest`, a consumer
+//! without a group that does the same or seeks there, and a group that has committed the end. A fetch names no group, so
+//! a start is a group's only if it follows the answer "no offset", and no other start at that time contradicts it.
+
+use std::collections::BTreeMap;
+
+use highwater_diagnosis::groups::{Fetched, GroupEvent, GroupReport, Reader, Reading};
+use highwater_diagnosis::text::quoted;
+use highwater_diagnosis::traffic::{Cursor, Origin};
+use highwater_diagnosis::{About, Client, Event, RECENT_MS};
+
+use super::GroupCause;
+use crate::cluster::{Cluster, SKEW_MS, commit, commits, follows, may_be_same, may_belong};
+use crate::words::counted;
+use crate::{Finding, Severity};
+
+/// How long a consumer at the end may wait for its first record without a finding.
+const FIRST_RECORD_MS: u64 = 3000;
+/// For how long a start explains anything.
+const KEPT_MS: u64 = 15 * 60_000;
+
+/// The start of a connection in a partition that had records.
+struct Start<'a> {
+    client: Option<&'a Client>,
+    /// `None` from a broker that reports no cursors.
+    cursor: Option<&'a Cursor>,
+    age_ms: u64,
+    is_at_end: bool,
+    /// Whether it had asked for the end, and for no other offset.
+    has_asked_for_end: bool,
+    /// Whether the connection has got a record of the topic.
+    has_records: bool,
+    /// Whether any consumer has got one since.
+    is_topic_read: bool,
+    closed_age_ms: Option<u64>,
+}
+
+impl<'a> Start<'a> {
+    fn of_cursor(cursor: &'a Cursor, all: &[&Cursor]) -> Option<Self> {
+        let start = cursor.start;
+        if start.log_start >= start.log_end || start.age_ms >= KEPT_MS {
+            return None;
+        }
+        let mut served = all.iter().filter(|it| !it.delivered.is_empty());
+        // The connections of one consumer to several brokers have nothing in common but the client and the time.
+        let is_own = |other: &&&Cursor| {
+            other.client == cursor.client
+                && other.start.age_ms.abs_diff(start.age_ms) < SKEW_MS
+                && other.start.offset >= other.start.log_end
+        };
+        Some(Self {
+            client: cursor.client.as_ref(),
+            cursor: Some(cursor),
+            age_ms: start.age_ms,
+            is_at_end: start.origin == Origin::End || start.offset >= start.log_end,
+            has_asked_for_end: start.origin == Origin::End,
+            has_records: !cursor.delivered.is_empty() || served.clone().any(|it| is_own(&it)),
+            is_topic_read: served.any(|it| it.delivered[0].1 < start.age_ms),
+            closed_age_ms: cursor.closed_age_ms,
+        })
+    }
+
+    fn of_note(reader: &'a Reader) -> Option<Self> {
+        let Reading::AskedForEnd {
+            has_records: true,
+            has_grown,
+            is_only_query,
+        } = reader.reading
+        else {
+            return None;
+        };
+        (reader.fetched != Fetched::Never).then(|| Self {
+            client: reader.client.as_ref(),
+            cursor: None,
+            age_ms: reader.first_age_ms,
+            is_at_end: is_only_query || reader.fetched == Fetched::Nothing,
+            has_asked_for_end: is_only_query,
+            has_records: has_grown || reader.fetched == Fetched::Records,
+            is_topic_read: reader.is_topic_read,
+            closed_age_ms: reader.closed_age_ms,
+        })
+    }
+
+    /// Whether it cannot be the start of a consumer for which `group` had no offset.
+    fn may_be_from_commit(&self, group: &GroupReport) -> bool {
+        match self.cursor {
+            Some(cursor) => commit(group, &cursor.topic, cursor.partition).is_some_and(|it| {
+                let is_older = it.unchanged_ms > self.age_ms;
+                let has_got_there = self.is_at_end && !self.has_asked_for_end && self.has_records;
+                is_older || has_got_there
+            }),
+            None => group.commit_age_ms.is_some() && !self.has_asked_for_end,
+        }
+    }
+
+    /// `None` while it is too early to say anything, or if the start explains nothing any more.
+    fn severity(&self, has_successor_at_end: bool) -> Option<Severity> {
+        Some(match self.closed_age_ms {
+            _ if self.has_records => Severity::Usual,
+            None if self.age_ms < FIRST_RECORD_MS => return None,
+            None => Severity::Note,
+            Some(_) if self.is_topic_read => Severity::Usual,
+            Some(age_ms) if age_ms < RECENT_MS || has_successor_at_end => Severity::Note,
+            Some(_) => Severity::Past,
+        })
+    }
+
+    /// What has come of it, as the end of a sentence.
+    fn outcome(&self) -> &'static str {
+        match (self.has_records, self.closed_age_ms) {
+            (true, _) => "It skipped the records that existed then, and got only later ones",
+            (false, None) => "It skipped the existing records, and no new one has arrived",
+            (false, Some(_)) => {
+                "It skipped the existing records, and disconnected without a new one"
+            }
+        }
+    }
+}
+
+pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
+    let mut starts = BTreeMap::<&str, Vec<_>>::new();
+    for (name, topic) in cluster.topics() {
+        let own = (topic.cursors.iter()).filter_map(|it| Start::of_cursor(it, &topic.cursors));
+        starts.entry(name).or_default().extend(own);
+    }
+    for report in cluster.reports.iter().filter(|it| it.traffic.is_none()) {
+        for reader in &report.groups.readers {
+            (starts.entry(&reader.topic).or_default()).extend(Start::of_note(reader));
+        }
+    }
+    let (mut findings, mut explained) = (Vec::new(), Vec::new());
+    for event in cluster.events_of(GroupEvent::NoOffset) {
+        let of_topic = (event.about.topic.as_deref()).and_then(|topic| starts.get(topic));
+        let group = cluster.group_of(event);
+        let own = starts_after(event, group, of_topic.map_or(&[], Vec::as_slice));
+        if own.iter().all(|start| start.is_at_end) {
+            findings.extend(of_new_group(event, group, &own));
+            explained.extend(own);
+        }
+    }
+    for (topic, starts) in &starts {
+        let others = starts
+            .iter()
+            .filter(|start| !explained.iter().any(|it| std::ptr::eq(*it, *start)));
+        findings.extend(others.filter_map(|start| of_anybody(cluster, topic, start)));
+    }
+    for group in cluster.groups() {
+        findings.extend(resumed_at_end(cluster, group));
+    }
+    findings
+}
+
+/// The starts that may be the effect of the answer "no offset": the nearest after it, and those at about that time.
+fn starts_after<'a, 'b>(
+    event: &Event,
+    group: Option<&GroupReport>,
+    starts: &'a [Start<'b>],
+) -> Vec<&'a Start<'b>> {
+    let possible = starts.iter().filter(|start| {
+        may_be_same(event.client.as_ref(), start.client)
+            && !group.is_some_and(|group| start.may_be_from_commit(group))
+    });
+    // A tool that only looks at the offsets of a group gets the same answer, but joins nothing.
+    let has_joined = group.is_some_and(|it| it.members > 0 || !it.rebalances.is_empty());
+    let nearest = [event.age_ms, event.first_age_ms]
+        .into_iter()
+        .find_map(|answer_ms| {
+            let ages = possible.clone().map(|start| start.age_ms);
+            ages.filter(|age_ms| follows(answer_ms, *age_ms))
+                .filter(|age_ms| has_joined || answer_ms.abs_diff(*age_ms) < SKEW_MS)
+                .min_by_key(|age_ms| (*age_ms > answer_ms, answer_ms.abs_diff(*age_ms)))
+        });
+    let is_near =
+        |start: &&Start<'_>| nearest.is_some_and(|it| it.abs_diff(start.age_ms) < SKEW_MS);
+    // A consumer that had gone before the nearest one began is no rival, but the same program's last run.
+    let was_there = |start: &&Start<'_>| start.closed_age_ms.is_none_or(|it| Some(it) <= nearest);
+    possible.filter(is_near).filter(was_there).collect()
+}
+
+fn of_new_group(
+    event: &Event,
+    group: Option<&GroupReport>,
+    starts: &[&Start<'_>],
+) -> Option<Finding> {
+    let start = (starts.iter()).min_by_key(|it| (!it.has_records, it.closed_age_ms))?;
+    let has_committed = group.is_some_and(|group| group.commit_age_ms.is_some());
+    // Java commits the end, so its next run gets nothing either.
+    let severity = start.severity(has_committed && group.is_some_and(|it| it.members > 0))?;
+    let finding = GroupCause::StartedAtEnd.finding(
+        event.about.clone(),
+        start.client,
+        start.closed_age_ms.unwrap_or(0),
+        format!(
+            "The group had no committed offset, and the consumer started at the end of topic {}, probably because \
+             auto.offset.reset is latest. {}.",
+            quoted(event.about.topic.as_deref()?),
+            start.outcome()
+        ),
+        if has_committed {
+            "To read them, set auto.offset.reset=earliest. The group has committed since, so also use a new \
+             group.id, or stop the members and run `highwater groups reset`."
+        } else {
+            "To read them, set auto.offset.reset=earliest."
+        },
+    );
+    Some(finding.with(severity))
+}
+
+/// Watching the end of a topic is common, so this never counts.
+fn of_anybody(cluster: &Cluster<'_>, topic: &str, start: &Start<'_>) -> Option<Finding> {
+    let cursor = start.cursor.filter(|_| start.is_at_end)?;
+    let may_have_resumed = || {
+        let mut groups = cluster.groups();
+        groups.any(|group| may_belong(cursor, group) && start.may_be_from_commit(group))
+    };
+    let is_reset = cluster.readers().any(|it| {
+        matches!(it.reading, Reading::OutOfRange { .. })
+            && (it.connection, &*it.topic) == (cursor.connection, topic)
+    });
+    if is_reset || (!start.has_asked_for_end && (start.has_records || may_have_resumed())) {
+        return None;
+    }
+    let cause = if start.has_asked_for_end {
+        "auto.offset.reset=latest without a committed offset, or a seek to the end"
+    } else {
+        "auto.offset.reset=latest, a seek to the end, or an offset that it had stored"
+    };
+    let finding = GroupCause::StartedAtEnd.finding(
+        About::topic(topic),
+        start.client,
+        start.closed_age_ms.unwrap_or(0),
+        format!(
+            "It started at the end of topic {}, as a consumer does with {cause}. {}.",
+            quoted(topic),
+            start.outcome()
+        ),
+        "To read them, set auto.offset.reset=earliest, or seek to the beginning.",
+    );
+    Some(finding.with(start.severity(false)?.max(Severity::Doubtful)))
+}
+
+/// The latest consumer of a group has gone on from commits that leave nothing to read.
+fn resumed_at_end(cluster: &Cluster<'_>, group: &GroupReport) -> Option<Finding> {
+    let of_commits = commits(group).iter().flat_map(|commit| {
+        let cursors = cluster.topic(&commit.topic).cursors_in(commit.partition);
+        cursors
+            .filter(|it| may_belong(it, group))
+            .map(move |it| (commit, it))
+    });
+    let of_commits = Vec::from_iter(of_commits);
+    let &(commit, last) = of_commits.iter().min_by_key(|(_, it)| it.start.age_ms)?;
+    let mut of_last_run =
+        (of_commits.iter()).filter(|(_, it)| it.start.age_ms - last.start.age_ms < SKEW_MS);
+    let has_nothing = of_last_run.all(|(commit, cursor)| {
+        cursor.delivered.is_empty()
+            && cursor.start.offset == commit.offset
+            && cursor.start.origin != Origin::End
+    });
+    let records = last.start.log_end - last.start.log_start;
+    (has_nothing && records > 0 && last.start.offset >= last.start.log_end && last.start.age_ms < KEPT_MS).then(|| {
+        let finding = GroupCause::ResumedAtEnd.finding(
+            About::group(&group.id).and_topic(&commit.topic),
+            last.client.as_ref(),
+            last.closed_age_ms.unwrap_or(0),
+            format!(
+                "It resumed from the group's committed offset, which is the end of topic {} ({} in partition {}), and \
+                 has got no record. auto.offset.reset applies only where a group has no committed offset.",
+                quoted(&commit.topic),
+                counted(records, "record"),
+                commit.partition
+            ),
+            "To read the records again, use a new group.id, or stop the members and run `highwater groups reset`.",
+        );
+        finding.with(Severity::Usual)
+    })
+}

@@ -1,0 +1,118 @@
+//! A member for which the others wait.
+//!
+//! It is either gone, and keeps its place until its session ends, or it runs and does not poll. Most libraries send
+//! heartbeats from a thread of their own, so these tell the two apart.
+
+use highwater_diagnosis::About;
+use highwater_diagnosis::groups::{Awaited, GroupDetails, GroupReport, Member};
+use highwater_diagnosis::text::duration;
+
+use super::GroupCause;
+use super::members::session_setting;
+use crate::{Finding, Severity};
+
+/// Members learn of a rebalance with their next heartbeat, by default within three seconds.
+const NOTICE_MS: u64 = 4000;
+/// A member that takes longer than this to answer has missed several heartbeats, or polls.
+const LATE_MS: u64 = 10_000;
+
+/// As the end of "waits for it to".
+pub(crate) fn awaited_step(step: Awaited) -> &'static str {
+    match step {
+        Awaited::Join => "join again",
+        Awaited::Assignment => "send the assignment, as the group's leader",
+        Awaited::Revocation => "give up partitions",
+    }
+}
+
+pub(super) fn is_silent(member: &Member) -> bool {
+    member.silent_ms >= NOTICE_MS && (member.is_overdue || member.awaited.is_some())
+}
+
+pub(super) fn findings(group: &GroupReport) -> Vec<Finding> {
+    let details = group.details.iter();
+    let members = details.flat_map(|details| details.members.iter().map(move |it| (details, it)));
+    members
+        .filter_map(|(details, member)| finding(group, details, member))
+        .collect()
+}
+
+fn finding(group: &GroupReport, details: &GroupDetails, member: &Member) -> Option<Finding> {
+    let waited_ms = match member.awaited {
+        Some((Awaited::Revocation, left_ms)) => member.rebalance_timeout_ms.saturating_sub(left_ms),
+        Some(_) => details.state_age_ms,
+        None => 0,
+    };
+    let (severity, observed, change) = if member.is_overdue && is_silent(member)
+        || member.silent_ms.min(waited_ms) >= LATE_MS
+    {
+        silent(details, member, waited_ms)?
+    } else {
+        let (step, left_ms) = member.awaited.filter(|_| waited_ms >= NOTICE_MS)?;
+        let (severity, cause) = if is_silent(member) || waited_ms < LATE_MS {
+            (Severity::Doubtful, "It is gone, or does not poll")
+        } else {
+            (
+                Severity::Problem,
+                "It still sends heartbeats, so it runs and does not poll: it is busy with a record, or the \
+                 application has stopped using this consumer without closing it",
+            )
+        };
+        (
+            severity,
+            format!(
+                "The rebalance has waited {} for this member to {}, and waits up to {} more. {cause}.",
+                duration(waited_ms),
+                awaited_step(step),
+                duration(left_ms)
+            ),
+            "Keep polling every consumer of the group, or close it. max.poll.interval.ms limits the wait.".to_owned(),
+        )
+    };
+    let about = About::group(&group.id);
+    let finding =
+        GroupCause::AwaitedMember.finding(about, member.client.as_ref(), 0, observed, change);
+    Some(finding.with(severity))
+}
+
+fn silent(
+    details: &GroupDetails,
+    member: &Member,
+    waited_ms: u64,
+) -> Option<(Severity, String, String)> {
+    let has_successor = member.partitions > 0
+        && (details.members.iter()).any(|it| it.partitions == 0 && !is_silent(it));
+    let (severity, effect) = match member.awaited {
+        Some((step, _)) => (
+            if waited_ms >= LATE_MS {
+                Severity::Problem
+            } else {
+                Severity::Doubtful
+            },
+            format!("The rebalance waits for it to {}", awaited_step(step)),
+        ),
+        None if !details.has_plain_consumers => return None,
+        // A static member is meant to keep its partitions while it restarts.
+        None if has_successor && !member.is_static && member.silent_ms >= LATE_MS => (
+            Severity::Problem,
+            "It keeps its partitions, and another member gets none,".to_owned(),
+        ),
+        None if member.partitions > 0 => (
+            Severity::Doubtful,
+            "Nobody else reads its partitions".to_owned(),
+        ),
+        None => return None,
+    };
+    let observed = format!(
+        "This member has sent no heartbeat for {}. It was probably killed or ended without closing its consumer, or \
+         its process is blocked. {effect} until its session ends, in {}.",
+        duration(member.silent_ms),
+        duration(member.session_timeout_ms.saturating_sub(member.silent_ms))
+    );
+    let change = format!(
+        "Close the consumer before the process ends. For a shorter wait after a crash, lower {}, now {}.",
+        session_setting(member.is_classic),
+        member.session_timeout_ms
+    );
+    Some((severity, observed, change))
+}

@@ -1,0 +1,51 @@
+//! Phrases that facts and findings share.
+
+use highwater_diagnosis::Client;
+use highwater_diagnosis::text::{duration, quoted};
+
+/// Such as `1 record` or `3 records`.
+pub(crate) fn counted(count: impl TryInto<u64>, noun: &str) -> String {
+    match count.try_into().unwrap_or(0) {
+        1 => format!("1 {noun}"),
+        count => format!("{count} {noun}s"),
+    }
+}
+
+/// `just now`, or such as `9 s ago`.
+pub(crate) fn ago(age_ms: u64) -> String {
+    match age_ms {
+        0..1000 => "just now".to_owned(),
+        _ => format!("{} ago", duration(age_ms)),
+    }
+}
+
+/// The client, or `unknown` for one that the caller may not see.
+pub(crate) fn client_or(client: Option<&Client>, unknown: &str) -> String {
+    (client.filter(|it| !it.is_masked())).map_or_else(|| unknown.to_owned(), Client::to_string)
+}
+
+/// The first few of `items`, and the number of the others.
+pub(crate) fn listed(items: impl IntoIterator<Item = impl ToString>) -> String {
+    const MAX_LISTED: usize = 8;
+    let mut items = items.into_iter();
+    let first = items.by_ref().take(MAX_LISTED).map(|it| it.to_string());
+    let first = Vec::from_iter(first).join(", ");
+    match items.count() {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+/// Such as `topic "orders", partition 0`.
+pub(crate) fn partition_name(topic: &str, partition: i32) -> String {
+    format!("topic {}, partition {partition}", quoted(topic))
+}
+
+/// Such as `partitions 0, 1 of "orders"`.
+pub(crate) fn partitions_of(topic: &str, partitions: &[i32]) -> String {
+    let noun = match partitions {
+        [_] => "partition",
+        _ => "partitions",
+    };
+    format!("{noun} {} of {}", listed(partitions), quoted(topic))
+}

@@ -26,7 +26,9 @@ pub struct Diagnosis {
     pub asked: Vec<i32>,
     /// The brokers that gave no report.
     pub not_asked: Vec<Value>,
+    pub notes: Vec<String>,
     pub has_noted_problem: bool,
+    pub facts: Vec<Value>,
 }
 
 impl Diagnosis {
@@ -85,6 +87,15 @@ impl Doctor {
         self.wait(&format!("a finding with {words:?}"), |diagnosis| {
             diagnosis.finding(words).cloned()
         })
+    }
+
+    /// Waits for one of the `notes` to have all of `words`.
+    #[track_caller]
+    pub fn wait_for_note(&self, words: &[&str]) {
+        self.wait(&format!("a note with {words:?}"), |diagnosis| {
+            let mut notes = diagnosis.notes.iter();
+            (notes.any(|note| words.iter().all(|word| note.contains(word)))).then_some(())
+        });
     }
 
     /// Waits until all brokers answer, and no finding has all of `words`.

@@ -151,5 +151,6 @@ def test_a_wait_that_gives_up_says_what_is_lacking(cluster, clients):
     commit(clients.consumer(), 1)
     with ThreadPoolExecutor() as pool:
         behind, misspelt = (pool.submit(cluster.wait_for_committed, group) for group in ("g", "gg"))
-    assert "has not committed the record at offset 1 of t-0 (status 504)" in str(behind.exception())
+    assert "has not committed the record at offset 1 of t-0\n" in str(behind.exception())
+    assert 'Group "g" committed offset 1' in str(behind.exception())
     assert "no group gg" in str(misspelt.exception())

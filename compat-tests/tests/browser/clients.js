@@ -20,9 +20,10 @@ async function look(page, name) {
 async function scenario(browser) {
   for (const [name, view, scheme] of [['desktop', DESKTOP, 'light'], ['phone', PHONE, 'dark']]) {
     const page = await open(browser, `${url}?view=groups`, view, scheme);
-    await shows(page, '#groups', 'Stable, with a problem');
+    await shows(page, '#groups .good', 'Stable');
     writeWithoutKey();
     await shows(page, '#client-health', 'have no key');
+    check(!(await page.$eval('#client-health', banner => banner.innerText)).includes('started at the end'), 'a note is in the banner');
     await click(page, '#client-health a');
     await shows(page, '#findings', JSON.stringify(producerId), 'auto.offset.reset');
     await shows(page, '#clients', 'billing-app', 'librdkafka', 'User:ANONYMOUS', '127.0.0.1', producerId, 'INVALID_RECORD');
@@ -42,12 +43,12 @@ async function scenario(browser) {
   await close(outline);
 
   const page = await open(browser, `${url}?group=billing`, {...DESKTOP, height: 1100});
-  await shows(page, '#findings', 'billing-app', 'auto.offset.reset');
+  await shows(page, '#findings', 'Note: ', 'billing-app', 'auto.offset.reset');
+  await shows(page, '#facts', 'subscribes to "orders"', 'the end, for which it had asked', 'waits for new records');
   await shows(page, '#rebalances', 'a member joined', 'billing-app');
-  await shows(page, '#tiles', 'Stable, with a problem');
   await look(page, 'group');
   execFileSync(binary, ['produce', 'orders', '-b', bootstrap], {input: 'paid\n'});
-  await until(page, 'the end of the finding', () => !document.getElementById('findings').checkVisibility());
+  await until(page, 'the end of the finding', () => document.getElementById('findings').innerText.includes('got only later ones'));
   await shows(page, '#tiles .good', 'Stable');
   await close(page);
 }

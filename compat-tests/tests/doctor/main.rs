@@ -5,4 +5,5 @@ mod groups;
 mod healthy;
 mod members;
 mod misconfigured;
+mod quiet;
 mod support;

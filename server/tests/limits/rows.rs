@@ -102,7 +102,7 @@ memory for building list
     refused server/tests/memory/every_api.rs::no_response_about_a_full_broker_takes_it_beyond_its_memory
     served  server/tests/limits/groups.rs::offsets_that_do_not_fit_into_one_response_come_when_the_client_asks_again
 recent events
-    both    server/protocol/diagnosis/src/rules/tests.rs::a_flood_stays_within_the_bound_and_displaces_only_itself
+    both    server/node/doctor/src/rules/tests.rs::a_flood_stays_within_the_bound_and_displaces_only_itself
 invalid records
     both    server/tests/limits/requests.rs::a_response_lists_1000_invalid_records_of_a_batch_and_5000_in_all
 fetch.max.bytes

@@ -1,12 +1,17 @@
 //! The edges of the rules: what is healthy, what passes, and what stays hidden. `compat-tests` provokes each cause.
 
+use highwater_diagnosis::*;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 
-use crate::recent::CAPACITY;
-use crate::*;
+use crate::{Cause, Finding, Scope, Severity, examine};
 
+const CAPACITY: usize = Recent::CAPACITY;
 const NO_KEY: What = What::BadBatch(Limit::Key);
+
+fn diagnose(reports: &[Report]) -> Vec<Finding> {
+    examine(reports, &Scope::default()).findings
+}
 
 fn client(id: &str) -> Client {
     Client {
@@ -51,7 +56,7 @@ impl Broker {
 
     fn suspected(&self, second: u64) -> Vec<Cause> {
         let reports = [self.report(second)];
-        let possible = suspicions(&reports, &diagnose(&reports));
+        let possible = examine(&reports, &Scope::default()).remarks;
         possible.iter().map(|finding| finding.cause).collect()
     }
 
@@ -88,7 +93,7 @@ fn a_flood_stays_within_the_bound_and_displaces_only_itself() {
         let report = broker.report(2);
         assert!(serde_json::to_vec(&report).unwrap().len() < CAPACITY * 1000);
         let findings = diagnose(&[report]);
-        assert!(topics > 1 || findings.len() == 1 + super::MAX_ALIKE);
+        assert!(topics > 1 || findings.len() == 1 + crate::MAX_ALIKE);
         assert!(findings.iter().any(|finding| finding.who.contains("quiet")));
     }
 }
@@ -100,8 +105,10 @@ fn a_refusal_passes_with_time_or_when_the_restarted_producer_writes() {
     broker.sees(5, "other", &orders, &What::Wrote);
     assert_eq!(broker.causes(60), [Cause::NoKey]);
     assert_eq!(broker.causes(61), []);
+    assert_eq!(broker.suspected(61), [Cause::NoKey]);
     broker.sees(5, "shop", &orders, &What::Wrote);
     assert_eq!(broker.causes(6), []);
+    assert_eq!(broker.suspected(70), []);
     broker.has_connections = true;
     assert_eq!(broker.causes(6), [Cause::NoKey]);
 }
@@ -147,7 +154,7 @@ fn directed_to(host: &str) -> What {
         broker: 0,
         is_coordinator: false,
         listener: "OUTSIDE".to_owned(),
-        address: crate::Address::new(host, 9092),
+        address: Address::new(host, 9092),
     }
 }
 
@@ -253,7 +260,11 @@ fn a_viewer_learns_no_name_that_it_may_not_describe() {
         let mut report = whole.clone();
         let may_describe =
             &|resource: Resource<'_>| matches!(resource, Resource::Topic("orders" | "salarie"));
-        report.restrict(&Viewer { user, may_describe });
+        report.restrict(&Viewer {
+            user,
+            may_describe,
+            reads_masks: true,
+        });
         let sent = serde_json::to_string(&report).unwrap();
         assert!(sent.contains("orders") && !sent.contains("salaries"));
         for word in ["payroll", "alice", "10.0.0.7"] {
@@ -356,7 +367,93 @@ fn a_user_learns_that_it_was_denied_and_nothing_of_the_denials_of_others() {
     for (user, topic, is_told) in [("User:alice", "other", true), ("User:bob", "orders", false)] {
         let mut report = broker.report(1);
         let may_describe = &|resource: Resource<'_>| resource == Resource::Topic(topic);
-        report.restrict(&Viewer { user, may_describe });
+        report.restrict(&Viewer {
+            user,
+            may_describe,
+            reads_masks: true,
+        });
         assert_eq!((report.hides_own_denial, report.events), (is_told, vec![]));
     }
+}
+
+#[test]
+fn every_refusal_that_is_logged_is_told() {
+    let about = About::topic("orders");
+    let everything = Scope {
+        group: None,
+        topic: about.topic.clone(),
+    };
+    for api in [
+        ApiKey::CreateTopics,
+        ApiKey::Produce,
+        ApiKey::DeleteRecords,
+        ApiKey::EndTxn,
+    ] {
+        let errors = (-1..200).filter_map(ResponseError::try_from_code);
+        for error in errors.filter(|it| Attention::of(api as i16, *it) == Attention::RecordAndLog) {
+            let what = refused(api, error);
+            // A denial and a failed login have events of their own, and a code without a name is never sent.
+            if what
+                .error()
+                .is_none_or(|name| name.contains("AUTHORIZATION") || name.contains("SASL"))
+            {
+                continue;
+            }
+            let mut broker = Broker::default();
+            broker.sees(0, "setup", &about, &what);
+            let examination = examine(&[broker.report(1)], &everything);
+            assert_eq!(
+                examination.findings.len() + examination.remarks.len(),
+                1,
+                "{api:?} {error:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_transaction_that_timed_out_was_not_fenced_by_another_producer() {
+    let (mut broker, till) = (Broker::default(), About::transactional_id("till"));
+    broker.sees(0, "shop", &till, &What::TookTransactionalId);
+    broker
+        .state
+        .groups
+        .timed_out
+        .push(groups::TimedOutTransaction {
+            id: "till".to_owned(),
+            count: 1,
+            age_ms: 5000,
+            ..Default::default()
+        });
+    // Its producer may have crashed.
+    assert_eq!(broker.causes(10), []);
+    assert_eq!(broker.suspected(10), [Cause::TransactionTimeout]);
+    broker.sees(
+        9,
+        "shop",
+        &till,
+        &refused(ApiKey::EndTxn, ResponseError::ProducerFenced),
+    );
+    let findings = diagnose(&[broker.report(10)]);
+    let found = Vec::from_iter(findings.iter().map(|it| (it.cause, it.severity)));
+    assert_eq!(found, [(Cause::TransactionTimeout, Severity::Problem)]);
+    assert_eq!(broker.suspected(10), []);
+}
+
+#[test]
+fn one_request_for_a_missing_topic_counts_only_if_its_consumer_never_joins() {
+    let mut broker = Broker::default();
+    let missing = TopicProblem::Missing { nearest: None };
+    broker.state.topics.insert("optional".to_owned(), missing);
+    let unknown = refused(ApiKey::Metadata, ResponseError::UnknownTopicOrPartition);
+    broker.sees(0, "rdkafka", &About::topic("optional"), &unknown);
+    broker.sees(0, "rdkafka", &About::default(), &What::SoughtCoordinator);
+    assert_eq!(broker.causes(2), []);
+    assert_eq!(broker.causes(20), [Cause::UnknownTopic]);
+    broker.state.groups.groups.push(groups::GroupReport {
+        members: 1,
+        clients: vec![client("rdkafka")],
+        ..Default::default()
+    });
+    assert_eq!(broker.causes(20), []);
 }

@@ -1,15 +1,26 @@
-//! The rules at their limits, on made-up reports. `compat-tests/tests/doctor` has real clients.
+//! The rules at their limits, on made-up reports without traffic, as a broker of 0.1.22 sends them.
+//! `compat-tests/tests/doctor` has real clients.
 
+mod traffic;
+
+use highwater_diagnosis::groups::RebalanceCause::{
+    Joined, Left, Requested, Returned, SessionTimeout,
+};
+use highwater_diagnosis::groups::*;
+use highwater_diagnosis::{About, Client, Event, Report, Resource, Viewer, What};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 
-use super::RebalanceCause::{Joined, Left, Requested, Returned, SessionTimeout};
-use super::*;
-use crate::{Resource, Viewer};
+use crate::{Cause, Finding, GroupCause, Scope, examine};
+
+fn findings(reports: &[Report]) -> Vec<Finding> {
+    examine(reports, &Scope::default()).findings
+}
 
 fn shop() -> Option<Client> {
     Some(Client {
         id: "shop".to_owned(),
+        host: "10.0.0.7".to_owned(),
         ..Client::default()
     })
 }
@@ -57,6 +68,7 @@ fn event(group: &str, what: What, first_age_ms: u64, age_ms: u64) -> Event {
 fn reader(reading: Reading, age_ms: u64) -> Reader {
     Reader {
         client: shop(),
+        connection: 0,
         topic: "orders".to_owned(),
         reading,
         first_age_ms: age_ms,
@@ -173,13 +185,6 @@ fn a_start_at_the_end_is_told_from_other_clients_of_the_same_id() {
         ["billing"]
     );
 
-    // Another group starts at the same time. Two readers may be the two members of the first, and three cannot.
-    let mut together = report.clone();
-    together.events.push(no_offset("search", 5200));
-    for groups in [1, 2] {
-        together.groups.readers.push(reader(end(false), 5000));
-        assert_eq!(findings(std::slice::from_ref(&together)).len(), groups);
-    }
     // A monitor of lag, and a consumer that measures its own.
     for fetched in [Fetched::Never, Fetched::Records] {
         let mut report = report.clone();
@@ -220,6 +225,7 @@ fn a_viewer_learns_no_name_that_it_may_not_describe() {
         report.restrict(&Viewer {
             user: "User:alice",
             may_describe: &|resource| resource != denied,
+            reads_masks: true,
         });
         assert!(!format!("{report:?}").contains(name), "{report:?}");
         assert_finds(
@@ -311,7 +317,8 @@ fn a_finding_says_when_its_group_is_a_guess() {
 
 #[test]
 fn a_job_may_run_on_a_schedule_in_a_group_of_its_own() {
-    for (period, others, is_found) in [(30, 0, false), (30, 1, true), (9, 0, true)] {
+    for (period, others, is_found) in [(30, 0, false), (30, 1, true), (12, 0, false), (3, 0, true)]
+    {
         let runs = (0..5).flat_map(|it| [(period * it, it, Joined), (period * it + 2, it, Left)]);
         let mut report = report(period * 5, &Vec::from_iter(runs));
         report.groups.groups[0].members = others;
@@ -352,7 +359,7 @@ fn a_job_that_commits_progress_may_leave_a_partition_for_later() {
         }
         assert_finds(&report, is_found.then_some(GroupCause::DyingAtOffset));
         let reports = [report];
-        let noted = crate::suspicions(&reports, &findings(&reports));
+        let noted = examine(&reports, &Scope::default()).remarks;
         assert_eq!(noted.len(), usize::from(!is_found));
     }
 }

@@ -1,0 +1,143 @@
+"""Applications that get nowhere without any error, and healthy ones that look like them.
+
+Usage: quiet.py BOOTSTRAP ROLE NAME. The topic and the group have that name. All keep librdkafka's default client id.
+"""
+
+import sys
+import time
+from typing import Any
+
+from confluent_kafka import OFFSET_END, Consumer, KafkaException, Message, Producer, TopicCollection, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+
+BOOTSTRAP, ROLE, NAME = sys.argv[1:]
+COMMON: dict[str, Any] = {"bootstrap.servers": BOOTSTRAP}
+
+
+def fill(count: int, timestamp: int = 0) -> None:
+    producer = Producer(COMMON)
+    for _ in range(count):
+        producer.produce(NAME, b"x", timestamp=timestamp)
+    producer.flush()
+
+
+def consumer(more: dict[str, Any] | None = None) -> Consumer:
+    own = {"group.id": NAME, "auto.offset.reset": "earliest", "enable.auto.commit": False}
+    return Consumer({**COMMON, **own, **(more or {})})
+
+
+def member(more: dict[str, Any] | None = None) -> Consumer:
+    made = consumer(more)
+    made.subscribe([NAME])
+    return made
+
+
+def read(reader: Consumer, count: int) -> Message:
+    """Returns the last of so many records."""
+    while True:
+        if (message := reader.poll(0.2)) is not None and not message.error():
+            count -= 1
+            if count == 0:
+                return message
+
+
+def keep_polling(*readers: Consumer) -> None:
+    print("ready")
+    while True:
+        for reader in readers:
+            reader.poll(0.2)
+
+
+def paused() -> None:
+    fill(10)
+    reader = member()
+    reader.commit(read(reader, 4), asynchronous=False)
+    reader.pause(reader.assignment())
+    keep_polling(reader)
+
+
+def retries() -> None:
+    """Commits the same offset after each attempt, as Java does."""
+    fill(10)
+    reader = member()
+    read(reader, 4)
+    while True:
+        place = TopicPartition(NAME, 0, 4)
+        reader.commit(offsets=[place], asynchronous=False)
+        read(reader, 1)
+        time.sleep(0.5)
+        reader.seek(place)
+
+
+def one_short() -> None:
+    fill(10)
+    for count in 10, 1:
+        reader = member()
+        reader.commit(offsets=[TopicPartition(NAME, 0, read(reader, count).offset())], asynchronous=False)
+        if count == 1:
+            keep_polling(reader)
+        reader.close()
+
+
+def unpolled() -> None:
+    fill(1)
+    first = member()
+    read(first, 1)
+    keep_polling(member())
+
+
+def assigned_twice() -> None:
+    fill(1)
+    readers = [consumer(), consumer()]
+    for reader in readers:
+        reader.assign([TopicPartition(NAME, 0, 0)])
+        reader.commit(read(reader, 1), asynchronous=False)
+    keep_polling(*readers)
+
+
+def many_bytes() -> None:
+    fill(1)
+    keep_polling(member({"fetch.min.bytes": 100_000, "fetch.wait.max.ms": 20_000}))
+
+
+def seconds() -> None:
+    while True:
+        fill(1, int(time.time()))
+        time.sleep(5)
+
+
+def slow_transactions() -> None:
+    while True:
+        producer = Producer({**COMMON, "transactional.id": NAME, "transaction.timeout.ms": 3000})
+        try:
+            producer.init_transactions(60)
+            producer.begin_transaction()
+            producer.produce(NAME, b"x")
+            producer.flush(10)
+            time.sleep(20)
+            producer.commit_transaction(10)
+        except KafkaException as error:
+            print(error)
+
+
+def too_many_replicas() -> None:
+    admin = AdminClient(COMMON)
+    while True:
+        print(admin.create_topics([NewTopic(f"{NAME}-audit", 1, 5)])[f"{NAME}-audit"].exception())
+        time.sleep(5)
+
+
+def healthy() -> None:
+    """A probe for an optional topic, a consumer that watches the end, and a new group that reads everything."""
+    fill(10)
+    admin = AdminClient(COMMON)
+    print(admin.describe_topics(TopicCollection(["optional"]))["optional"].exception())
+    tail = consumer({"group.id": "unused"})
+    tail.assign([TopicPartition(NAME, 0, OFFSET_END)])
+    reader = member()
+    reader.commit(read(reader, 10), asynchronous=False)
+    keep_polling(tail, reader)
+
+
+if __name__ == "__main__":
+    globals()[ROLE]()

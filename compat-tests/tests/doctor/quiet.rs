@@ -1,0 +1,93 @@
+//! Clients that get nowhere although no request of theirs fails, and healthy ones that look like them.
+
+use compat_tests::cluster::{Cluster, ClusterOptions};
+use compat_tests::doctor::Doctor;
+use compat_tests::own_tools;
+
+use crate::support::{Running, librdkafka, with_doctor};
+
+/// Starts a role of `quiet.py`, with a topic and a group of the role's name.
+fn start(cluster: &Cluster, role: &str) -> Running {
+    cluster.create_topic(role, &[&[2, 3, 1]], &[]);
+    let mut command = librdkafka("quiet.py");
+    command.args([&cluster.bootstrap(), role, role]);
+    Running::start(command)
+}
+
+#[test]
+fn each_way_of_getting_nowhere_is_named_with_its_severity() {
+    let cases: [(&str, &[&str]); 9] = [
+        ("seconds", &["expired_timestamp", "problem", "seconds"]),
+        (
+            "too_many_replicas",
+            &["topic_not_created", "problem", "replication factor"],
+        ),
+        ("many_bytes", &["waits_for_bytes", "note", "100000 bytes"]),
+        ("assigned_twice", &["assigned_twice", "note", "assign()"]),
+        ("one_short", &["commits_one_short", "note", "offset + 1"]),
+        (
+            "slow_transactions",
+            &["transaction_timeout", "problem", "(3000)"],
+        ),
+        ("unpolled", &["awaited_member", "problem", "does not poll"]),
+        (
+            "paused",
+            &["stuck_at_offset", "note", "offset 4 ", "paused"],
+        ),
+        (
+            "retries",
+            &["stuck_at_offset", "problem", "back to offset 4 "],
+        ),
+    ];
+    with_doctor(&ClusterOptions::new(), |cluster, doctor| {
+        let _running = cases.map(|(role, _)| start(cluster, role));
+        for (role, words) in cases {
+            doctor.wait_for(&[words, &[role]].concat());
+        }
+        let diagnosis = doctor.ask();
+        for wrong in [
+            "idle_members",
+            "fenced_producers",
+            "dying_at_offset",
+            "started_at_end",
+        ] {
+            assert_eq!(diagnosis.finding(&[wrong]), None);
+        }
+
+        let status = |group: &str| {
+            let arguments = [
+                "-b",
+                &cluster.bootstrap(),
+                "--problems-only",
+                "--group",
+                group,
+            ];
+            own_tools::run("doctor", &arguments, b"").unwrap().status
+        };
+        assert_eq!([status("paused"), status("retries")], [0, 1]);
+    });
+}
+
+#[test]
+fn healthy_clients_with_one_id_get_facts_and_no_finding() {
+    with_doctor(&ClusterOptions::new(), |cluster, doctor| {
+        let of_topic: Doctor = doctor.with(&["--topic", "healthy"]);
+        let running = start(cluster, "healthy");
+        doctor.assert_no_finding_during(|| {
+            running.wait_for_output("ready");
+            of_topic.wait_for_note(&["Possibly harmless", "started at the end"]);
+        });
+        let facts = serde_json::to_string(&of_topic.ask().facts).unwrap();
+        for fact in [
+            "subscribes to",
+            "has partition 0",
+            "10 records over 1 connection",
+            "ends at 10",
+            "committed offset 10",
+            "at offset 0, the start",
+            "at offset 10, the end",
+        ] {
+            assert!(facts.contains(fact), "no {fact:?} in {facts}");
+        }
+    });
+}

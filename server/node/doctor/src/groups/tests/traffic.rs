@@ -1,0 +1,335 @@
+//! The rules that rest on cursors and members, each beside the healthy application that looks most like it.
+
+use highwater_diagnosis::groups::{
+    Awaited, Commit, GroupDetails, GroupEvent, GroupReport, IdleMembers, Member, TopicPartitions,
+};
+use highwater_diagnosis::traffic::*;
+use highwater_diagnosis::{About, Client, Event, Report, Resource, Viewer, What};
+
+use crate::GroupCause::{self, *};
+use crate::Severity::{self, Doubtful, Note, Problem, Usual};
+use crate::{Cause, Scope, examine, facts};
+
+/// How long ago the group became stable, and its member started.
+const AGE_MS: u64 = 100_000;
+
+fn client(id: &str) -> Option<Client> {
+    Some(Client {
+        host: "10.0.0.7".to_owned(),
+        user: "User:bob".to_owned(),
+        id: id.to_owned(),
+    })
+}
+
+fn cursor(connection: u64, offset: i64, origin: Origin) -> Cursor {
+    Cursor {
+        client: client("rdkafka"),
+        connection,
+        topic: "orders".to_owned(),
+        start: Start {
+            offset,
+            origin,
+            age_ms: AGE_MS,
+            log_start: 0,
+            log_end: 50,
+        },
+        position: 50,
+        delivered: Vec::from_iter((offset < 50).then_some((50, AGE_MS))),
+        ..Cursor::default()
+    }
+}
+
+fn member() -> Member {
+    Member {
+        client: client("rdkafka"),
+        subscriptions: 1,
+        topics: vec!["orders".to_owned()],
+        owned: vec![TopicPartitions {
+            topic: "orders".to_owned(),
+            partitions: vec![0],
+        }],
+        partitions: 1,
+        session_timeout_ms: 45_000,
+        rebalance_timeout_ms: 300_000,
+        ..Member::default()
+    }
+}
+
+/// A group of one member, which has read the 50 records of `orders`.
+struct World {
+    details: GroupDetails,
+    idle: Option<IdleMembers>,
+    cursors: Vec<Cursor>,
+    log: LogRange,
+    events: Vec<Event>,
+}
+
+impl World {
+    fn committed(offset: Option<i64>, unchanged_ms: u64) -> Self {
+        let commit = offset.map(|offset| Commit {
+            topic: "orders".to_owned(),
+            offset,
+            age_ms: 1000,
+            unchanged_ms,
+            ..Commit::default()
+        });
+        Self {
+            details: GroupDetails {
+                state_age_ms: AGE_MS,
+                is_stable: true,
+                has_plain_consumers: true,
+                has_all_commits: true,
+                members: vec![member()],
+                commits: Vec::from_iter(commit),
+                ..GroupDetails::default()
+            },
+            idle: None,
+            cursors: vec![cursor(1, 0, Origin::Query)],
+            log: LogRange {
+                end: 50,
+                stable_end: 50,
+                ..LogRange::default()
+            },
+            events: Vec::new(),
+        }
+    }
+
+    fn new_group_at(cursors: Vec<Cursor>) -> Self {
+        let event = Event {
+            client: client("rdkafka"),
+            about: About::group("billing").and_topic("orders"),
+            what: What::Group(GroupEvent::NoOffset),
+            detail: String::new(),
+            count: 1,
+            first_age_ms: AGE_MS + 100,
+            age_ms: AGE_MS + 100,
+            is_connected: true,
+        };
+        Self {
+            cursors,
+            events: vec![event],
+            ..Self::committed(None, 0)
+        }
+    }
+
+    fn report(&self) -> Report {
+        let mut report = Report {
+            events: self.events.clone(),
+            ..Report::default()
+        };
+        report.groups.groups.push(GroupReport {
+            id: "billing".to_owned(),
+            members: self.details.members.len(),
+            topics: vec!["orders".to_owned()],
+            known_for_ms: AGE_MS,
+            idle: self.idle.clone(),
+            details: Some(self.details.clone()),
+            ..GroupReport::default()
+        });
+        report.traffic = Some(Traffic {
+            cursors: self.cursors.clone(),
+            has_all_cursors: true,
+            writers: Vec::new(),
+            logs: vec![TopicLogs {
+                topic: "orders".to_owned(),
+                partitions: vec![self.log],
+            }],
+        });
+        report
+    }
+
+    /// Also checks that a caller who may not see the clients is told the same.
+    #[track_caller]
+    fn assert_tells(&self, expected: &[(GroupCause, Severity)]) {
+        let mut restricted = self.report();
+        restricted.restrict(&Viewer {
+            user: "User:alice",
+            may_describe: &|resource| resource != Resource::Cluster,
+            reads_masks: true,
+        });
+        let text = format!("{restricted:?}");
+        assert!(
+            !["rdkafka\"", "bob", "10.0.0.7"]
+                .iter()
+                .any(|it| text.contains(it)),
+            "{text}"
+        );
+        let expected = Vec::from_iter(
+            expected
+                .iter()
+                .map(|&(cause, it)| (Cause::Group(cause), it)),
+        );
+        for report in [self.report(), restricted] {
+            let examination = examine(&[report], &scope());
+            let all = examination.findings.iter().chain(&examination.remarks);
+            assert_eq!(
+                Vec::from_iter(all.map(|it| (it.cause, it.severity))),
+                expected,
+                "{examination:#?}"
+            );
+        }
+    }
+}
+
+fn scope() -> Scope {
+    Scope {
+        group: Some("billing".to_owned()),
+        topic: None,
+    }
+}
+
+#[test]
+fn a_member_that_stops_fetching_counts_more_the_longer_it_does() {
+    for (stopped_ms, poll_interval_ms, severity) in [
+        (9000, 300_000, None),
+        (12_000, 300_000, Some(Doubtful)),
+        (30_000, 300_000, Some(Note)),
+        (30_000, 20_000, Some(Problem)),
+    ] {
+        let mut world = World::committed(Some(37), stopped_ms);
+        world.cursors[0].fetch_age_ms = stopped_ms;
+        world.details.members[0].rebalance_timeout_ms = poll_interval_ms;
+        world.assert_tells(&Vec::from_iter(severity.map(|it| (StuckAtOffset, it))));
+    }
+}
+
+#[test]
+fn a_member_may_work_off_what_it_has_fetched_or_commit_rarely() {
+    let mut world = World::committed(Some(37), 1000);
+    world.cursors[0].fetch_age_ms = 90_000;
+    world.assert_tells(&[]);
+    World::committed(Some(37), 90_000).assert_tells(&[(StuckAtOffset, Doubtful)]);
+    World::committed(None, 0).assert_tells(&[(NoCommits, Doubtful)]);
+}
+
+#[test]
+fn a_few_attempts_at_a_record_do_not_count() {
+    for (first_age_ms, severity) in [(11_000, Doubtful), (31_000, Problem)] {
+        let mut world = World::committed(Some(37), first_age_ms);
+        world.cursors[0].repetition = Some(Repetition {
+            offset: 37,
+            count: 9,
+            first_age_ms,
+            age_ms: 0,
+        });
+        world.assert_tells(&[(StuckAtOffset, severity)]);
+    }
+}
+
+#[test]
+fn a_commit_may_stop_short_of_a_marker_but_not_of_a_record() {
+    let mut world = World::committed(Some(49), 90_000);
+    world.assert_tells(&[(CommitsOneShort, Doubtful)]);
+    let mut again = cursor(2, 49, Origin::Own);
+    again.start.age_ms = 5000;
+    world.cursors.push(again);
+    world.assert_tells(&[(CommitsOneShort, Note)]);
+    world.log.has_markers = true;
+    world.assert_tells(&[]);
+}
+
+#[test]
+fn a_start_at_the_end_is_a_groups_only_if_no_other_start_can_be() {
+    let [at_end, at_start] = [cursor(1, 50, Origin::End), cursor(2, 0, Origin::Query)];
+    World::new_group_at(vec![at_end.clone()]).assert_tells(&[(StartedAtEnd, Note)]);
+    World::new_group_at(vec![at_end.clone(), at_start.clone()])
+        .assert_tells(&[(StartedAtEnd, Doubtful), (NoCommits, Doubtful)]);
+    let stranger = Cursor {
+        client: client("audit"),
+        ..at_start
+    };
+    World::new_group_at(vec![at_end, stranger]).assert_tells(&[(StartedAtEnd, Note)]);
+}
+
+#[test]
+fn a_group_that_has_committed_the_end_has_skipped_nothing() {
+    let mut world = World::committed(Some(50), 2 * AGE_MS);
+    world.cursors = vec![cursor(1, 50, Origin::Own)];
+    world.assert_tells(&[(ResumedAtEnd, Usual)]);
+    assert!(
+        examine(&[world.report()], &Scope::default())
+            .remarks
+            .is_empty()
+    );
+}
+
+fn with_spare_member() -> World {
+    let mut world = World::committed(Some(50), 1000);
+    (world.details.members).push(Member {
+        owned: Vec::new(),
+        partitions: 0,
+        ..member()
+    });
+    world.idle = Some(IdleMembers {
+        topic: "orders".to_owned(),
+        ..IdleMembers::default()
+    });
+    world
+}
+
+#[test]
+fn more_partitions_help_neither_beside_a_dead_member_nor_in_a_shared_group() {
+    with_spare_member().assert_tells(&[(GroupCause::IdleMembers, Note)]);
+
+    let mut world = with_spare_member();
+    (
+        world.details.members[0].silent_ms,
+        world.details.members[0].is_overdue,
+    ) = (20_000, true);
+    world.assert_tells(&[(AwaitedMember, Problem)]);
+
+    let mut world = with_spare_member();
+    world.details.members[1].topics = vec!["shipments".to_owned()];
+    world.details.has_mixed_subscriptions = true;
+    world.details.unowned = vec![TopicPartitions {
+        topic: "shipments".to_owned(),
+        partitions: vec![0],
+    }];
+    world.assert_tells(&[(MixedSubscriptions, Problem)]);
+}
+
+#[test]
+fn heartbeats_tell_a_member_that_is_gone_from_one_that_does_not_poll() {
+    for (waited_ms, silent_ms, words) in [
+        (3000, 3000, None),
+        (20_000, 1000, Some("does not poll")),
+        (20_000, 21_000, Some("killed")),
+    ] {
+        let mut world = with_spare_member();
+        (world.details.is_stable, world.details.state_age_ms) = (false, waited_ms);
+        world.details.members[0].silent_ms = silent_ms;
+        world.details.members[0].awaited = Some((Awaited::Join, 200_000));
+        world.assert_tells(&Vec::from_iter(words.map(|_| (AwaitedMember, Problem))));
+        let findings = examine(&[world.report()], &scope()).findings;
+        assert!(words.is_none_or(|words| findings[0].observed.contains(words)));
+    }
+}
+
+#[test]
+fn the_facts_say_where_a_reader_started_and_what_it_waits_for() {
+    let mut world = World::committed(Some(37), 2 * AGE_MS);
+    world.cursors = vec![Cursor {
+        min_bytes: 9000,
+        max_wait_ms: 5000,
+        ..cursor(1, 37, Origin::Own)
+    }];
+    let sections = facts(&[world.report()], &scope());
+    assert_eq!(
+        sections[2].title,
+        "Partition 0 of \"orders\": the log starts at 0 and ends at 50"
+    );
+    let text = sections[2].lines.join("\n");
+    for fact in [
+        "its lag is 13",
+        "in group \"billing\"",
+        "37, the group's commit",
+        "5 s for 9000 bytes",
+    ] {
+        assert!(text.contains(fact), "no {fact:?} in {text}");
+    }
+    let old = Report {
+        traffic: None,
+        ..world.report()
+    };
+    assert_eq!(facts(&[old], &scope()).last().unwrap().title, "Left out");
+}

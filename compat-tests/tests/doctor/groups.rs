@@ -221,8 +221,9 @@ fn members_that_die_at_one_offset_are_named_until_one_gets_past_it() {
 fn a_consumer_for_each_record_is_named() {
     for_each_application(|app| {
         for round in 1..=5 {
-            app.produce(1);
+            // Nothing comes between two members, or they would be the runs of a scheduled job.
             app.join(&format!("m{round}"), "");
+            app.produce(1);
             app.wait_for_commit(10 + round);
             app.leave(&format!("m{round}"));
         }

@@ -1,7 +1,6 @@
 //! Clients that get nowhere although no request of theirs fails, and healthy ones that look like them.
 
 use compat_tests::cluster::{Cluster, ClusterOptions};
-use compat_tests::doctor::Doctor;
 use compat_tests::own_tools;
 
 use crate::support::{Running, librdkafka, with_doctor};
@@ -71,7 +70,7 @@ fn each_way_of_getting_nowhere_is_named_with_its_severity() {
 #[test]
 fn healthy_clients_with_one_id_get_facts_and_no_finding() {
     with_doctor(&ClusterOptions::new(), |cluster, doctor| {
-        let of_topic: Doctor = doctor.with(&["--topic", "healthy"]);
+        let of_topic = doctor.with(&["--topic", "healthy"]);
         let running = start(cluster, "healthy");
         doctor.assert_no_finding_during(|| {
             running.wait_for_output("ready");

@@ -22,7 +22,8 @@ pub enum Severity {
     /// Healthy applications do this too.
     #[serde(rename = "note")]
     Doubtful,
-    /// Most applications that do this are healthy, so it is told only to those who ask about the group or topic.
+    /// Most applications that do this are healthy, so it is told only to those who ask about a group or
+    /// topic that has no problem.
     #[serde(rename = "note")]
     Usual,
 }

@@ -54,8 +54,10 @@ pub fn examine(reports: &[Report], scope: &Scope) -> Examination {
     let (findings, mut remarks): (Vec<_>, Vec<_>) =
         (apply_rules(reports).into_iter()).partition(|it| it.severity.counts());
     let mut told = BTreeSet::from_iter(findings.iter().map(|it| (it.cause, it.about.clone())));
+    let is_problem = |it: &Finding| it.severity == Severity::Problem && scope.includes(it, reports);
+    let wants_usual = !scope.is_everything() && !findings.iter().any(is_problem);
     remarks.retain(|remark| {
-        (remark.severity != Severity::Usual || !scope.is_everything())
+        (remark.severity != Severity::Usual || wants_usual)
             && scope.includes(remark, reports)
             && !findings.iter().any(|finding| explains(finding, remark))
     });

@@ -92,7 +92,6 @@ fn caused_by<'a>(
 }
 
 fn has_joined_since(event: &Event, group: Option<&GroupReport>) -> bool {
-    // The refused client may try again, while another with its id joins. Then the next refusal brings the finding back.
     caused_by(event, group).any(|it| it.cause.is_arrival() && it.age_ms < event.age_ms)
 }
 

@@ -251,8 +251,13 @@ fn resumed_at_end(cluster: &Cluster<'_>, group: &GroupReport) -> Option<Finding>
     });
     let of_commits = Vec::from_iter(of_commits);
     let &(commit, last) = of_commits.iter().min_by_key(|(_, it)| it.start.age_ms)?;
-    let mut of_last_run =
-        (of_commits.iter()).filter(|(_, it)| it.start.age_ms - last.start.age_ms < SKEW_MS);
+    let mut of_last_run = of_commits.iter().filter(|(_, it)| {
+        it.start.age_ms - last.start.age_ms < SKEW_MS
+            && it.closed_age_ms.is_some() == last.closed_age_ms.is_some()
+            && it
+                .closed_age_ms
+                .is_none_or(|age_ms| age_ms <= last.start.age_ms)
+    });
     let has_nothing = of_last_run.all(|(commit, cursor)| {
         cursor.delivered.is_empty()
             && cursor.start.offset == commit.offset

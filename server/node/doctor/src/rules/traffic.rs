@@ -246,10 +246,13 @@ impl Subject<'_> {
 
 /// A client that looks up a topic and leaves is a tool, or a producer whose records never left its buffer.
 fn never_wrote(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
-    let consumers = cluster
-        .events()
-        .filter(|it| it.what == What::SoughtCoordinator);
-    let consumers = BTreeSet::from_iter(consumers.map(|it| &it.client));
+    // A consumer has nothing to write, and a client that was refused has tried.
+    let excused = cluster.events().filter(|it| {
+        it.what == What::SoughtCoordinator
+            || it.what.error().is_some()
+            || matches!(it.what, What::Rejected { .. })
+    });
+    let excused = BTreeSet::from_iter(excused.map(|it| &it.client));
     let gone = cluster
         .events()
         .filter(|it| it.what == What::SoughtTopic && !it.is_connected);
@@ -260,7 +263,7 @@ fn never_wrote(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
             || (topic.cursors.iter()).any(|it| may_be_same(it.client.as_ref(), client));
         let is_producer = client.is_some_and(|it| it.id.contains("producer"));
         let is_empty = topic.logs.values().all(|log| log.end == 0);
-        if topic.logs.is_empty() || is_used || consumers.contains(&event.client) || !(is_producer || is_empty) {
+        if topic.logs.is_empty() || is_used || excused.contains(&event.client) || !(is_producer || is_empty) {
             return None;
         }
         Some(Finding {
@@ -270,8 +273,9 @@ fn never_wrote(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
             about: event.about.clone(),
             who: event.who(),
             observed: format!(
-                "It looked up topic {} and disconnected, and no record has arrived since. If it is a producer, it \
-                 ended before it had sent its records, failed on them itself, or cannot reach the leader.",
+                "It looked up topic {} and disconnected, and no record has arrived since. A tool does that. If it \
+                 is a producer, it ended before it had sent its records, failed on them itself, or cannot reach the \
+                 leader.",
                 quoted(name)
             ),
             change: "Call flush() or close() before the program ends, and check the result of each send.".to_owned(),

@@ -45,9 +45,11 @@ fn fenced_id(evidence: &Evidence<'_>, id: &str, events: &[&Event]) -> Option<Fin
     let refusals = refusals.filter(|event| event.is_current() == last.is_current());
     let first_age_ms = refusals.clone().map(|event| event.first_age_ms).max()?;
     let started: u64 = starts.clone().map(|start| start.count).sum();
-    // A producer is also fenced by its own timeout, and then starts again.
+    // A producer is also fenced by its own timeout, and then starts again. Only the last timeout has an age.
     if all_timed_out(evidence).any(|it| {
-        it.id == id && it.age_ms + SKEW_MS >= last.age_ms && it.count.saturating_add(1) >= started
+        it.id == id
+            && it.count.saturating_add(1) >= started
+            && (it.count > 1 || is_effect_of(evidence, it, last))
     }) {
         return None;
     }
@@ -97,13 +99,24 @@ fn all_timed_out<'a>(
     evidence.reports.iter().flat_map(|it| &it.groups.timed_out)
 }
 
+/// Whether `refusal` came after the timeout, with no start of a producer in between.
+fn is_effect_of(evidence: &Evidence<'_>, timed_out: &TimedOutTransaction, refusal: &Event) -> bool {
+    let is_between = |start: &Event| {
+        start.what == What::TookTransactionalId
+            && start.about.transactional_id.as_ref() == Some(&timed_out.id)
+            && start.age_ms < timed_out.age_ms
+            && refusal.is_after(start)
+    };
+    refusal.age_ms <= timed_out.age_ms + SKEW_MS && !evidence.events.iter().any(is_between)
+}
+
 /// The transaction of a producer that has crashed times out as well, so it takes a sign of life to be sure.
 pub(super) fn timed_out(evidence: &Evidence<'_>) -> Vec<Finding> {
     let findings = all_timed_out(evidence).map(|it| {
         let events = evidence.events.iter();
         let events = events.filter(|event| event.about.transactional_id.as_ref() == Some(&it.id));
         let refusal = (events.clone())
-            .filter(|event| event.what.refusal().is_some() && event.age_ms <= it.age_ms + SKEW_MS)
+            .filter(|event| event.what.refusal().is_some() && is_effect_of(evidence, it, event))
             .min_by_key(|event| event.age_ms);
         let starts = events.filter(|event| event.what == What::TookTransactionalId);
         let start = starts.min_by_key(|event| event.age_ms);

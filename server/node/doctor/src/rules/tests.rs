@@ -438,6 +438,10 @@ fn a_transaction_that_timed_out_was_not_fenced_by_another_producer() {
     let found = Vec::from_iter(findings.iter().map(|it| (it.cause, it.severity)));
     assert_eq!(found, [(Cause::TransactionTimeout, Severity::Problem)]);
     assert_eq!(broker.suspected(10), []);
+    // The next transaction has timed out too, and its producer does not know yet.
+    broker.sees(9, "shop", &till, &What::TookTransactionalId);
+    broker.state.groups.timed_out[0].count = 2;
+    assert_eq!(broker.causes(20), [Cause::TransactionTimeout]);
 }
 
 #[test]

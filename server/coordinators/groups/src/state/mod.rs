@@ -15,6 +15,7 @@ mod change;
 mod cluster;
 mod consumer;
 mod control;
+mod details;
 mod effects;
 mod expiry;
 mod group;
@@ -32,6 +33,7 @@ mod replies;
 mod report;
 mod shard;
 mod share;
+mod standstills;
 mod streams;
 mod sync;
 mod timers;
@@ -49,6 +51,7 @@ pub use consumer::{
 };
 #[doc(hidden)]
 pub use control::{GroupView, MemberView};
+pub(crate) use details::Details;
 pub use effects::{Action, AfterAppend, Append, Effects};
 pub use group::{CommittedOffset, Group, GroupState, TopicOffsets};
 pub use join::JoinRequest;

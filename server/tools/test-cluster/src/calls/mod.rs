@@ -2,6 +2,7 @@
 //! effect.
 
 mod brokers;
+mod explain;
 mod groups;
 mod partitions;
 mod records;

@@ -255,10 +255,7 @@ pub(super) fn load_evicted_files(
         remove_files(dir, unusable)?;
     }
     for file in files.iter().filter(|it| !expected.contains(&it.number)) {
-        // A full disk must not keep the log from opening.
-        if let Err(error) = EvictedFile::expect(dir, file.number) {
-            tracing::warn!(%error, "the loss of a file of evicted producers would not be noticed");
-        }
+        EvictedFile::expect(dir, file.number);
     }
     producers.set_evicted_files(files);
     Ok(())

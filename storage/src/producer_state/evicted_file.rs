@@ -50,12 +50,13 @@ impl EvictedFile {
         dir.join(file_name(number, EXPECTED_SUFFIX))
     }
 
-    /// Notes that the file, which is on disk, has to be there at each later start. If a crash loses the note, that start
-    /// makes it again.
-    pub(crate) fn expect(dir: &Path, number: i64) -> Result<(), StorageError> {
+    /// Notes that the file, which is on disk, has to be there at each later start. If the note is lost or
+    /// cannot be made, that start makes it again.
+    pub(crate) fn expect(dir: &Path, number: i64) {
         let path = Self::expected_path(dir, number);
-        let created = fs::create(&path).map(drop);
-        created.map_err(|error| StorageError::io("create", &path, error))
+        if let Err(error) = fs::create(&path) {
+            tracing::warn!(file = %path.display(), %error, "cannot note a file of evicted producers, so its loss would go unnoticed");
+        }
     }
 
     /// Durably writes `producers`, which come in the order of their ids.
@@ -99,7 +100,7 @@ impl EvictedFile {
                 .and_then(|()| fs::rename(&unfinished, &path))
                 .and_then(|()| fs::sync_dir(dir))
                 .map_err(failed)?;
-            Self::expect(dir, number)?;
+            Self::expect(dir, number);
             Ok(Self {
                 number,
                 count,

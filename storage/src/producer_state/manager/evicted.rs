@@ -4,6 +4,7 @@
 //! the log has written it to an [`EvictedFile`]. A producer that is looked up there waits again until its next batch.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::{ProducerStateEntry, ProducerStateManager};
@@ -52,6 +53,8 @@ pub(super) struct Evicted {
     end_offset: i64,
     /// How many were waiting when the last write began, if it has not succeeded.
     attempted: usize,
+    /// The ids in the file of that write.
+    attempted_ids: Option<RangeInclusive<i64>>,
     files: EvictedFiles,
     next_number: i64,
     absent: VecDeque<i64>,
@@ -77,12 +80,13 @@ impl Evicted {
     /// Forgets the waiting producers.
     pub(super) fn clear(&mut self) {
         (self.waiting, self.end_offset, self.attempted) = (BTreeMap::new(), 0, 0);
-        self.expiry = Expiry::default();
+        (self.attempted_ids, self.expiry) = (None, Expiry::default());
     }
 
     /// Whether the state of this producer has to be kept although it has expired: see [`Expiry::spares`].
     pub(super) fn spares(&self, id: i64) -> bool {
-        self.expiry.spares(id, &self.files)
+        let is_being_written = (self.attempted_ids.as_ref()).is_some_and(|ids| ids.contains(&id));
+        is_being_written || self.expiry.spares(id, &self.files)
     }
 
     /// Forgets the waiting producers for which `has_expired` holds, unless they are [spared](Expiry::spares).
@@ -92,7 +96,9 @@ impl Evicted {
         has_expired: impl Fn(&ProducerStateEntry) -> bool,
     ) {
         self.expiry = expiry;
-        (self.waiting).retain(|id, entry| !has_expired(entry) || expiry.spares(*id, &self.files));
+        let mut waiting = std::mem::take(&mut self.waiting);
+        waiting.retain(|id, entry| !has_expired(entry) || self.spares(*id));
+        self.waiting = waiting;
     }
 
     /// Whether a file may have this producer.
@@ -139,6 +145,9 @@ impl ProducerStateManager {
     pub(crate) fn begin_eviction(&mut self) -> (Vec<Producer>, i64) {
         let evicted = &mut self.evicted;
         evicted.attempted = evicted.waiting.len();
+        let ids = || evicted.waiting.keys().copied();
+        evicted.attempted_ids =
+            (ids().next().zip(ids().next_back())).map(|(first, last)| first..=last);
         let waiting = evicted.waiting.iter().map(|(id, it)| (*id, it.clone()));
         (waiting.collect(), evicted.end_offset)
     }
@@ -150,7 +159,7 @@ impl ProducerStateManager {
                 self.evicted.waiting.remove(id);
             }
         }
-        self.evicted.attempted = 0;
+        (self.evicted.attempted, self.evicted.attempted_ids) = (0, None);
         let files = Arc::clone(&self.evicted.files);
         self.set_evicted_files(files.iter().cloned().chain([file]));
     }

@@ -101,7 +101,7 @@ fn other_controllers(config: &BrokerConfig) -> impl Iterator<Item = &str> {
 
 /// False for a name that cannot be resolved, which the connections to it report.
 fn is_elsewhere(host: &str) -> bool {
-    let is_here = |it: &SocketAddr| is_local(it) || net::is_own_address(it.ip());
+    let is_here = |it: &SocketAddr| is_local(it) || net::is_own_address(*it);
     net::resolve(host, 0).is_ok_and(|addresses| !addresses.iter().any(is_here))
 }
 

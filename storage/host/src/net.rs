@@ -26,17 +26,16 @@ pub fn bind(name: &str, port: u16, options: BindOptions) -> io::Result<Box<dyn B
     bind_beside(&[], name, port, options, Loopback::AsNamed)
 }
 
-/// Whether `ip` is an address of this machine. Sends nothing.
+/// Whether `address`, whose port has to be 0, is one of this machine. Sends nothing.
 #[doc(hidden)]
-pub fn is_own_address(ip: IpAddr) -> bool {
-    let can_bind =
-        |ip| addresses::bind(vec![SocketAddr::new(ip, 0)], BindOptions::default()).is_ok();
-    let unassigned: IpAddr = match ip {
+pub fn is_own_address(address: SocketAddr) -> bool {
+    let can_bind = |address| addresses::bind(vec![address], BindOptions::default()).is_ok();
+    let unassigned: IpAddr = match address.ip() {
         IpAddr::V4(_) => Ipv4Addr::new(240, 0, 0, 1).into(),
         IpAddr::V6(_) => Ipv6Addr::new(0x100, 0, 0, 0, 0, 0, 0, 1).into(),
     };
     // With `ip_nonlocal_bind`, as beside keepalived, any address can be bound.
-    can_bind(ip) && (!can_bind(unassigned) || is_its_own_source(ip))
+    can_bind(address) && (!can_bind((unassigned, 0).into()) || is_its_own_source(address.ip()))
 }
 
 /// Whether packets to `ip` would come from `ip`. That holds for the addresses of this machine, except for an interface's
@@ -124,5 +123,22 @@ impl Eq for ResolverId {}
 impl Hash for ResolverId {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.address().hash(state);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_address_of_this_machine_is_its_own_source() {
+        for (ip, is_own) in [
+            ("127.0.1.1", true),
+            ("0.0.0.0", true),
+            ("240.0.0.2", false),
+            ("100::2", false),
+        ] {
+            assert_eq!(is_its_own_source(ip.parse().unwrap()), is_own, "{ip}");
+        }
     }
 }

@@ -27,7 +27,7 @@ pub(super) fn foreign_bootstrap_server(settings: &QuorumSettings) -> Option<&Add
 pub(super) fn remote_bootstrap_server(settings: &QuorumSettings) -> Option<&Address> {
     let is_here = |host| {
         let addresses = net::resolve(host, 0).unwrap_or_default();
-        addresses.iter().any(|it| net::is_own_address(it.ip()))
+        addresses.into_iter().any(net::is_own_address)
     };
     foreign_bootstrap_server(settings).filter(|it| is_beside(settings, it) || !is_here(&it.0))
 }

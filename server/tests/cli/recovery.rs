@@ -294,6 +294,6 @@ fn a_restored_registry_gives_no_id_of_a_lost_schema_to_another() {
     fs::rename(cluster.path("backup"), cluster.path("1")).expect("restored");
     cluster.run("recover-metadata 1");
     let first = register(&mut cluster, "string");
-    assert!(first >= 1_000_002, "{first}");
+    assert!((1_000_002..11_000_002).contains(&first), "{first}");
     assert_eq!(register(&mut cluster, "bytes"), first + 1);
 }

@@ -47,6 +47,7 @@ fn register(
         cluster_id: String::new(),
         default_level: Level::None,
         rebuilds: 0,
+        random: 0,
         cache: Cache::new(0),
     };
     let allowance = Allowance::new(Effort::Full, MEMORY_BYTES);

@@ -121,6 +121,28 @@ def uncommitted() -> None:
         send(producer, take(consumer))
 
 
+def filtering() -> None:
+    """Copies only the first records, and checks no delivery."""
+    producer, consumer = Producer(SERVERS), subscribed()
+    while True:
+        send(producer, [message for message in take(consumer) if message.offset() < 3])
+        consumer.commit(asynchronous=False)
+
+
+def spooling() -> None:
+    """Correct: keeps failed writes in a file, and sends them at its next start."""
+    producer, consumer, spool = Producer(SERVERS), subscribed(), Path(os.environ["TMPDIR"], "spool")
+    spool.touch()
+    for key, value in map(str.split, spool.read_text().splitlines()):
+        producer.produce("out", value, key)
+    producer.flush()
+    while True:
+        if not send(producer, batch := take(consumer)):
+            with spool.open("ab") as file:
+                file.writelines(b"%s %s\n" % (message.key(), message.value()) for message in batch)
+        consumer.commit(asynchronous=False)
+
+
 def stamping() -> None:
     """Correct, with the time in each record."""
     producer, consumer = Producer(SERVERS), subscribed()

@@ -135,12 +135,12 @@ fn confluent_kafka_without_idempotence_doubles_and_reorders() {
 }
 
 #[test]
-fn a_time_out_of_confluent_kafka_is_stuck_and_no_broken_promise() {
+fn a_time_out_of_confluent_kafka_after_the_fault_is_stuck() {
     let report = drill(
         "hanging",
         "--expect at-least-once --timeout 10",
         &[("final-error", "stuck")],
-        2,
+        1,
     );
     let output = &row(&report, "final-error")["failure"]["application_output"];
     assert!(
@@ -160,6 +160,26 @@ fn confluent_kafka_without_commits_loses_what_a_restart_does_not_read() {
         "--expect at-least-once --timeout 10",
         &expected,
         1,
+    );
+}
+
+#[test]
+fn a_filter_of_confluent_kafka_meets_the_fault_even_if_only_the_first_records_pass() {
+    drill(
+        "filtering",
+        "--expect at-least-once",
+        &[("final-error", "lost")],
+        1,
+    );
+}
+
+#[test]
+fn what_confluent_kafka_sends_after_a_restart_is_not_lost() {
+    drill(
+        "spooling",
+        "--expect at-least-once",
+        &[("final-error", "passed")],
+        0,
     );
 }
 

@@ -8,10 +8,10 @@ use futures_util::StreamExt as _;
 
 use crate::arguments::DrillArguments;
 use crate::input::{Input, PARTS};
-use crate::reference::{LEFT_OVER, Reference};
+use crate::reference::{LEFT_OVER, Reference, id_advice};
 use crate::report::{Report, Row};
-use crate::run::{Halt, Run};
-use crate::scenario::{SCENARIOS, Scenario};
+use crate::run::{Halt, MISSED, Run};
+use crate::scenario::{SCENARIOS, Scenario, Step};
 use crate::steps::{Performer, check_reachable};
 use crate::verdict::{Comparison, Course, Evidence, Verdict, verdict};
 
@@ -122,6 +122,27 @@ async fn try_scenario(
             reason,
         ));
     }
+    let attempt = |steps| Box::pin(attempt(arguments, input, reference, scenario, steps));
+    let (row, has_missed) = attempt(scenario.steps.to_vec()).await?;
+    if !has_missed
+        || row.verdict != Verdict::FaultNotReached
+        || !scenario.steps.contains(&Step::WarmUp)
+    {
+        return Ok(row);
+    }
+    // An application that filters may have output only for the part that the warm-up takes.
+    let steps = scenario.steps.iter().filter(|step| **step != Step::WarmUp);
+    Ok(attempt(steps.copied().collect()).await?.0)
+}
+
+/// Makes one run. Also returns whether no request met the fault.
+async fn attempt(
+    arguments: &DrillArguments,
+    input: &Input,
+    reference: &Reference,
+    scenario: &Scenario,
+    steps: Vec<Step>,
+) -> Result<(Row, bool)> {
     let mut run = Run::new(arguments, input, reference.pace).await?;
     if reference.has_strict_check {
         run.run_check().await?;
@@ -132,65 +153,117 @@ async fn try_scenario(
         reference,
         mark: 0,
     };
-    let (performed, mark) = (performer.perform(scenario).await, performer.mark);
+    let (performed, mark) = (performer.perform(&steps).await, performer.mark);
+    let has_missed = matches!(performed, Err(Halt::Missed));
     let (course, reason) = match performed {
         Ok(()) => (Course::Completed, run.stall()),
-        Err(Halt::Stuck(reason)) => (Course::TimedOut, reason),
+        Err(Halt::Stuck(reason)) if run.is_disturbed() => (Course::TimedOut, reason),
+        Err(Halt::Stuck(reason)) => (Course::TimedOutEarly, format!("before the fault, {reason}")),
         Err(Halt::NotReached(reason)) => (Course::FaultNotReached, reason.to_owned()),
+        Err(Halt::Missed) => (Course::FaultNotReached, MISSED.to_owned()),
         Err(Halt::Failed(error)) => return Err(error),
     };
     if course != Course::Completed && run.fed_parts == PARTS {
         run.run_check().await?;
     }
-    let (mut verdict, mut found) = judge(&run, reference, course);
+    let judge = Judge {
+        reference,
+        scenario,
+        course,
+    };
+    let (mut verdict, mut found) = judge.of(&run, false);
     let mut explained = Row::of(scenario, verdict, &found, None);
     if verdict.needs_explaining() {
-        // The doctor and the application's output tell most while it still runs. What it writes as it stops still counts.
+        // The doctor and the application's output tell most while it still runs.
         explained.explain(scenario, &mut run, mark, found).await;
-        if let Err(Halt::Failed(error)) = run.stop().await {
-            return Err(error);
-        }
-        (verdict, found) = judge(&run, reference, course);
-    }
-    // Without commits, only a restart shows whether the application would read the missing records again.
-    if verdict == Verdict::Stuck && course == Course::Completed && !run.pace.may_commit {
-        if let Err(Halt::Failed(error)) = run.start_once_more().await {
-            return Err(error);
-        }
-        if run.resumes_at_end() {
-            (verdict, found) = judge(&run, reference, course);
-        }
+        (verdict, found) = judge.finally(&mut run).await?;
     }
     let reason = match verdict {
-        Verdict::Stuck | Verdict::FaultNotReached => Some(reason),
-        Verdict::NotJudged => Some(match other_output(&run, reference) {
-            Some(topic) => format!("the application also wrote to {topic}; add --output {topic}"),
-            None => "the output has records that the run without faults lacks; see --id".to_owned(),
-        }),
+        Verdict::Stuck | Verdict::StuckWithoutFault | Verdict::FaultNotReached => Some(reason),
+        Verdict::NotJudged => Some(judge.obstacle(&run, &found)),
         _ => None,
     };
     let mut row = Row::of(scenario, verdict, &found, reason);
     if let Some(failure) = explained.failure.filter(|_| verdict.needs_explaining()) {
         row.failure = Some(failure.revised(scenario.advice(verdict), found));
     }
-    Ok(row)
+    Ok((row, has_missed))
 }
 
-/// A topic that the drill does not read, and that the application writes only under the fault.
-fn other_output<'a>(run: &'a Run<'_>, reference: &Reference) -> Option<&'a String> {
-    let mut written = run.log.habits.written.keys();
-    written.find(|it| {
-        !reference.habits.written.contains_key(*it) && !run.arguments.output.contains(it)
-    })
+/// Gathers the evidence for a verdict from a run.
+struct Judge<'a> {
+    reference: &'a Reference,
+    scenario: &'a Scenario,
+    course: Course,
 }
 
-fn judge(run: &Run<'_>, reference: &Reference, course: Course) -> (Verdict, Comparison) {
-    let found = reference.expected.compare(&run.seen.output());
-    let evidence = Evidence {
-        course,
-        has_moved_on: run.fed_parts == PARTS && (run.seen.is_committed || run.resumes_at_end()),
-        has_check_failed: !run.is_checked(),
-        has_other_output: other_output(run, reference).is_some(),
-    };
-    (verdict(run.arguments.expect, &found, evidence), found)
+impl Judge<'_> {
+    /// `had_moved_on` carries that evidence over a restart, after which the application may have a new group.
+    fn of(&self, run: &Run<'_>, had_moved_on: bool) -> (Verdict, Comparison) {
+        let found =
+            (self.reference.expected).compare_with(&run.seen.output(), self.scenario.allowance());
+        let has_moved_on = had_moved_on || run.seen.is_committed || run.resumes_at_end();
+        let evidence = Evidence {
+            course: self.course,
+            has_moved_on: has_moved_on && run.fed_parts == PARTS,
+            has_check_failed: !run.is_checked(),
+            has_other_output: self.other_output(run).is_some(),
+        };
+        (verdict(run.arguments.expect, &found, evidence), found)
+    }
+
+    /// Judges again after a shutdown, and after a restart if that can tell more. The application may have the missing
+    /// records in a store of its own. And if it commits no offsets, only a restart shows whether it has moved on.
+    async fn finally(&self, run: &mut Run<'_>) -> Result<(Verdict, Comparison)> {
+        if let Err(Halt::Failed(error)) = run.stop().await {
+            return Err(error);
+        }
+        let stopped = self.of(run, false);
+        let is_lost = matches!(stopped.0, Verdict::Lost | Verdict::CheckFailed);
+        let lacks_evidence =
+            stopped.0 == Verdict::Stuck && self.course == Course::Completed && !run.pace.may_commit;
+        if !is_lost && !lacks_evidence {
+            return Ok(stopped);
+        }
+        if let Err(Halt::Failed(error)) = run.start_once_more().await {
+            return Err(error);
+        }
+        // Reading everything again mends nothing: in production, nobody would know that a restart is due.
+        let counts = if is_lost {
+            !run.has_read_again()
+        } else {
+            run.resumes_at_end()
+        };
+        Ok(if counts { self.of(run, true) } else { stopped })
+    }
+
+    /// A topic that the drill does not read, and that the application writes only under the fault.
+    fn other_output<'a>(&self, run: &'a Run<'_>) -> Option<&'a String> {
+        let usual = &self.reference.habits.written;
+        let mut written = run.log.habits.written.keys();
+        written.find(|it| !usual.contains_key(*it) && !run.arguments.output.contains(it))
+    }
+
+    /// Why the output cannot be compared, and what to change.
+    fn obstacle(&self, run: &Run<'_>, found: &Comparison) -> String {
+        if let Some(topic) = self.other_output(run) {
+            format!(
+                "records are missing, and the application wrote to {topic}; if it has them, add --output {topic}"
+            )
+        } else if let Some(letter) = found.dead_letters.first() {
+            format!(
+                "records are missing, and lost unless {} stands for them; put their values into it, or use --check",
+                letter.topic
+            )
+        } else {
+            let (expected, output) = (
+                Vec::from_iter(&self.reference.records),
+                Vec::from_iter(run.seen.records()),
+            );
+            format!(
+                "the output and the reference {}",
+                id_advice(&expected, &output)
+            )
+        }
+    }
 }

@@ -11,7 +11,7 @@ use crate::cluster::{Cluster, Group};
 use crate::identity::identity;
 use crate::input::Record;
 use crate::requests::Log;
-use crate::verdict::{Delivery, Item};
+use crate::verdict::{Delivery, Item, words};
 
 /// The offset after the last record of each partition.
 pub(crate) type Ends = BTreeMap<TopicPartition, i64>;
@@ -61,8 +61,8 @@ impl Observer {
         });
         let mut decoded = BTreeMap::new();
         if arguments.has_registry() && !records.is_empty() {
-            let words = ["consume", topic, "-e", "--isolation-level=read_committed"];
-            for line in cluster.tool(&words).await? {
+            let command = ["consume", topic, "-e", "--isolation-level=read_committed"];
+            for line in cluster.tool(&command).await? {
                 decoded.insert((line["partition"].as_i64(), line["offset"].as_i64()), line);
             }
         }
@@ -84,6 +84,7 @@ impl Observer {
                 },
                 partition: record.partition,
                 key,
+                words: words(&record.value),
             };
             let known = self.records.entry(place(&record)).or_default();
             known.push((record, delivery));

@@ -144,6 +144,12 @@ impl Pace {
         now.quiet >= least.max(3 * self.timing.output_gap)
     }
 
+    /// How long records may still come after the application has committed their input.
+    pub(crate) fn grace(&self) -> Duration {
+        let least = if self.timing.has_late_output { 15 } else { 3 } * SECOND;
+        least.max(self.timeout / 20) + 3 * (self.timing.startup + self.timing.output_gap)
+    }
+
     /// Whether a scenario can be judged. `is_complete` says that nothing is missing.
     pub(crate) fn is_scenario_over(
         &self,
@@ -156,16 +162,8 @@ impl Pace {
             // Duplicates may still be on their way.
             Guarantee::ExactlyOnce => self.has_digested(now) && now.quiet >= SECOND,
         };
-        let Timing {
-            startup,
-            output_gap,
-            has_late_output,
-            ..
-        } = self.timing;
-        let least = if has_late_output { 15 } else { 3 } * SECOND;
-        let grace = least + 3 * (startup + output_gap);
         (is_complete && has_finished)
-            || (now.is_committed && now.quiet >= grace)
+            || (now.is_committed && now.quiet >= self.grace())
             || now.quiet >= self.patience()
     }
 }
@@ -207,6 +205,15 @@ mod tests {
             assert!(!is_over(0, seconds - 1) && is_over(0, seconds));
             assert!(!is_over(5, 10 * seconds));
         }
+    }
+
+    #[test]
+    fn the_timeout_extends_the_wait_for_committed_records() {
+        let patient = Pace {
+            timeout: 1200 * SECOND,
+            ..pace(0)
+        };
+        assert!(!patient.is_scenario_over(after(59, true), AtLeastOnce, false));
     }
 
     #[test]

@@ -13,14 +13,16 @@ use crate::input::{Input, PARTS, Record};
 use crate::pace::{Pace, Timing, Yield};
 use crate::report::Row;
 use crate::requests::Habits;
-use crate::run::{Halt, Run};
+use crate::run::{Halt, MISSED, Run};
 use crate::scenario::NO_FAULT;
 use crate::verdict::{
     Comparison, Course, Delivery, Evidence, Expected, Verdict, keys_in_one_partition, verdict,
+    words,
 };
 
 pub(crate) struct Reference {
     pub(crate) expected: Expected,
+    pub(crate) records: Vec<Record>,
     /// The output topics that have records.
     pub(crate) topics: Vec<String>,
     pub(crate) habits: Habits,
@@ -100,27 +102,29 @@ async fn sample(run: &mut Run<'_>) -> Result<Sample, Halt> {
     })
 }
 
-/// Says how two outputs differ, and which `--id` would make them equal.
-fn difference(first: &Sample, second: &Sample) -> String {
-    let [a, b] = [first, second].map(|it| Vec::from_iter(&it.records));
-    let (stable, changing) = stable_and_changing([&a, &b]);
+/// Names the fields in which two outputs differ, and the `--id` that would make them equal.
+pub(crate) fn id_advice(first: &[&Record], second: &[&Record]) -> String {
+    let (stable, changing) = stable_and_changing([first, second]);
     let options = Vec::from_iter(stable.iter().map(|field| format!("--id {field}"))).join(" ");
     let changing = Vec::from_iter(changing.iter().map(ToString::to_string)).join(", ");
-    if a.len() != b.len() {
-        format!(
-            "two runs without faults wrote {} and {} records; if the application keeps state between runs, clear that \
-             with --reset, and if its output depends on timing, judge it with --check",
-            a.len(),
-            b.len()
-        )
-    } else if stable.is_empty() || changing.is_empty() {
-        "two runs without faults wrote different records; name what identifies a record with --id"
-            .to_owned()
+    if stable.is_empty() || changing.is_empty() {
+        "differ; name what identifies a record with --id".to_owned()
     } else {
-        format!(
-            "two runs without faults differ in {changing}; name what identifies a record, such as {options}"
-        )
+        format!("differ in {changing}; name what identifies a record, such as {options}")
     }
+}
+
+fn difference(first: &Sample, second: &Sample) -> String {
+    let [a, b] = [first, second].map(|it| Vec::from_iter(&it.records));
+    if a.len() == b.len() {
+        return format!("two runs without faults {}", id_advice(&a, &b));
+    }
+    format!(
+        "two runs without faults wrote {} and {} records; if the application keeps state between runs, clear that \
+         with --reset, and if its output depends on timing, judge it with --check",
+        a.len(),
+        b.len()
+    )
 }
 
 impl Reference {
@@ -173,7 +177,7 @@ impl Reference {
             Ok(sample) => sample,
             Err(halt) => return Ok(Err(halted(&mut run, halt).await)),
         };
-        let Some(expected) = Expected::of(&first.output, &second.output) else {
+        let Some(mut expected) = Expected::of(&first.output, &second.output) else {
             let mut row = halted(
                 &mut run,
                 Halt::Failed(anyhow::Error::msg(difference(&first, &second))),
@@ -193,8 +197,11 @@ impl Reference {
         habits.apis.extend(first.habits.apis);
         pace.may_commit = habits.commit_api().is_some();
         let has_records = |topic: &&String| first.output.iter().any(|it| it.item.topic == **topic);
+        let input_records = input.0.iter().flat_map(|topic| &topic.records);
+        expected.input_words = input_records.map(|it| words(&it.value)).collect();
         let mut reference = Self {
             expected,
+            records: first.records,
             topics: arguments
                 .output
                 .iter()
@@ -280,7 +287,8 @@ impl Reference {
 
 async fn halted(run: &mut Run<'_>, halt: Halt) -> Box<Row> {
     let (verdict, reason) = match halt {
-        Halt::Stuck(reason) => (Verdict::Stuck, reason),
+        Halt::Stuck(reason) => (Verdict::StuckWithoutFault, reason),
+        Halt::Missed => (Verdict::NotJudged, MISSED.to_owned()),
         Halt::NotReached(reason) => (Verdict::NotJudged, reason.to_owned()),
         Halt::Failed(error) => (Verdict::NotJudged, format!("{error:#}")),
     };

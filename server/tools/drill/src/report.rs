@@ -77,6 +77,9 @@ impl Row {
         let detail = reason.unwrap_or_else(|| match verdict {
             Verdict::Lost => counted(found.missing.len() - found.unexpected.len(), "record"),
             Verdict::Reordered => counted(found.reordered.len(), "record"),
+            Verdict::Passed if !found.dead_letters.is_empty() => {
+                counted(found.dead_letters.len(), "dead letter")
+            }
             _ if duplicates > 0 => counted(duplicates, "duplicate"),
             _ => String::new(),
         });
@@ -118,10 +121,7 @@ impl Row {
             check_output: run.check.iter().flat_map(|it| it.output.clone()).collect(),
             repeat: repeating(&words, is_scenario.then_some(scenario.name)),
         };
-        let advice = scenario
-            .advice(self.verdict)
-            .filter(|_| is_scenario || self.verdict.is_broken());
-        self.failure = Some(failure.revised(advice, found));
+        self.failure = Some(failure.revised(scenario.advice(self.verdict), found));
     }
 }
 
@@ -148,6 +148,7 @@ impl Failure {
             ("Doubled:", &records.duplicates),
             ("Too late:", &records.reordered),
             ("Unexpected:", &records.unexpected),
+            ("Diverted:", &records.dead_letters),
         ] {
             let shown = items.iter().take(MAX_RECORDS);
             let mut lines =
@@ -200,7 +201,6 @@ impl Report {
             .count()
     }
 
-    /// A time-out cannot tell a slow application from a broken one, so `stuck` is not a broken promise.
     pub fn exit_code(&self) -> u8 {
         if self.count(Verdict::is_broken) > 0 {
             BROKEN
@@ -319,13 +319,13 @@ mod tests {
     #[test]
     fn the_exit_code_is_1_only_with_evidence_and_0_only_with_a_pass() {
         assert_eq!(report(&[Passed, FaultNotReached]).exit_code(), 0);
-        for verdict in [Lost, Doubled, Reordered, CheckFailed] {
-            assert_eq!(report(&[Passed, Stuck, verdict]).exit_code(), 1);
+        for verdict in [Lost, Doubled, Reordered, CheckFailed, Stuck] {
+            assert_eq!(report(&[Passed, NotJudged, verdict]).exit_code(), 1);
         }
         for verdicts in [
             &[][..],
             &[FaultNotReached],
-            &[Passed, Stuck],
+            &[Passed, StuckWithoutFault],
             &[Passed, NotJudged],
         ] {
             assert_eq!(report(verdicts).exit_code(), 2);

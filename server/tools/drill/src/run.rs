@@ -30,11 +30,15 @@ const MANY_EXITS: usize = 10;
 /// Writes beyond this many for each input record are not progress, unless they add new output.
 const MANY_WRITES: i64 = 10;
 
+pub(crate) const MISSED: &str = "the application did not send the request for this fault";
+
 /// Why a run has ended before its last step.
 #[derive(Debug)]
 pub(crate) enum Halt {
     Stuck(String),
     NotReached(&'static str),
+    /// The whole input has passed without the request that the fault needs.
+    Missed,
     Failed(anyhow::Error),
 }
 
@@ -332,7 +336,7 @@ impl<'a> Run<'a> {
             return;
         }
         // A wait after the fault says nothing about the application.
-        if !self.has_new_partition && self.log.kept.values().all(|it| it.fault.is_none()) {
+        if !self.is_disturbed() {
             let timing = &mut self.pace.timing;
             timing.duration = timing.duration.max(now);
             timing.gap = timing.gap.max(now - self.progress_at);
@@ -441,14 +445,29 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Starts the application after [`stop`](Self::stop), lets it find its position, and stops it again.
+    /// Starts the application after [`stop`](Self::stop), lets it find its position and write what it has stored, and
+    /// stops it again.
     pub(crate) async fn start_once_more(&mut self) -> Result<(), Halt> {
         self.log.on_restart();
         self.application.start()?;
         let is_decided = |run: &Self| run.fetched_partitions() > 0 || !run.application.is_running();
         self.wait_at_most(self.pace.patience(), is_decided).await?;
-        self.wait_at_most(CLIENT_INTERVAL, |_| false).await?;
+        self.progress_at = self.clock.now();
+        let grace = self.pace.grace();
+        self.wait_at_most(self.pace.patience(), |run| run.standing().quiet >= grace)
+            .await?;
         self.stop().await
+    }
+
+    /// Whether the application has fetched any of the input since it last started.
+    pub(crate) fn has_read_again(&self) -> bool {
+        let is_read = |(partition, end)| self.log.lowest.get(partition).is_some_and(|it| it < end);
+        self.ends.iter().any(is_read)
+    }
+
+    /// Whether the fault has happened.
+    pub(crate) fn is_disturbed(&self) -> bool {
+        self.has_new_partition || self.log.kept.values().any(|it| it.fault.is_some())
     }
 
     /// Whether an application that commits no offsets has skipped the whole input since it last started.

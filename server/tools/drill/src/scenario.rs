@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::verdict::Verdict;
+use crate::verdict::{Allowance, Verdict};
 
 /// The request that a fault waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,8 +76,19 @@ impl Scenario {
             Verdict::CheckFailed => Some(WRONG_RESULT),
             Verdict::Reordered => Some(OVERTAKEN),
             Verdict::Stuck => Some(STALLED),
-            Verdict::NotJudged | Verdict::Passed | Verdict::FaultNotReached => None,
+            Verdict::StuckWithoutFault
+            | Verdict::NotJudged
+            | Verdict::Passed
+            | Verdict::FaultNotReached => None,
         }
+    }
+
+    pub(crate) fn allowance(&self) -> Option<Allowance> {
+        self.steps.iter().find_map(|step| match step {
+            Step::Strike(Target::Write, Fault::Refuse) => Some(Allowance::ReplayedOrder),
+            Step::AddPartition => Some(Allowance::MovedRecords),
+            _ => None,
+        })
     }
 }
 
@@ -127,7 +138,7 @@ const REPLAYED: Advice = Advice {
 };
 const OVERTAKEN: Advice = Advice {
     cause: "A later write overtook one that was retried, or that another thread had in hand.",
-    remedy: "Set enable.idempotence=true, stop at the first failed write, and handle each key on one thread.",
+    remedy: "Set enable.idempotence=true, replay from a failed write on instead of resending it, and keep a key on one thread.",
 };
 const WRONG_RESULT: Advice = Advice {
     cause: "Offsets are committed before the result is stored, or a record that is read again is stored twice.",

@@ -80,8 +80,8 @@ pub(crate) struct Performer<'r, 'a> {
 
 impl Performer<'_, '_> {
     /// Performs the steps, and waits until the run can be judged.
-    pub(crate) async fn perform(&mut self, scenario: &Scenario) -> Result<(), Halt> {
-        for step in scenario.steps {
+    pub(crate) async fn perform(&mut self, steps: &[Step]) -> Result<(), Halt> {
+        for step in steps {
             self.step(*step).await?;
         }
         let run = &mut *self.run;
@@ -245,9 +245,7 @@ impl Performer<'_, '_> {
             run.wait(|run| is_struck(run) || run.pace.has_missed(run.standing(), awaits_commit))
                 .await?;
             if is_last && !is_struck(run) {
-                return Err(Halt::NotReached(
-                    "no request met the fault; give more input",
-                ));
+                return Err(Halt::Missed);
             }
         }
         Ok(())

@@ -5,6 +5,7 @@ use std::fmt;
 
 use clap::ValueEnum;
 use serde::Serialize;
+use serde_json::Value;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -23,7 +24,11 @@ pub(crate) enum Verdict {
     Doubled,
     Reordered,
     CheckFailed,
+    /// The application stopped making progress after the fault.
     Stuck,
+    /// It stopped before the fault, or in a run without one, which says nothing about its promise.
+    #[serde(rename = "stuck")]
+    StuckWithoutFault,
     /// The output cannot be compared with the reference, or the drill itself has failed.
     NotJudged,
     FaultNotReached,
@@ -34,7 +39,7 @@ impl Verdict {
     pub(crate) fn is_broken(self) -> bool {
         matches!(
             self,
-            Self::Lost | Self::Doubled | Self::Reordered | Self::CheckFailed
+            Self::Lost | Self::Doubled | Self::Reordered | Self::CheckFailed | Self::Stuck
         )
     }
 
@@ -51,7 +56,7 @@ impl fmt::Display for Verdict {
             Self::Doubled => "doubled",
             Self::Reordered => "reordered",
             Self::CheckFailed => "check failed",
-            Self::Stuck => "stuck",
+            Self::Stuck | Self::StuckWithoutFault => "stuck",
             Self::NotJudged => "not judged",
             Self::FaultNotReached => "fault not reached",
         })
@@ -72,6 +77,28 @@ pub(crate) struct Delivery {
     pub(crate) partition: i32,
     /// The record's key as JSON.
     pub(crate) key: String,
+    /// The [`words`] of its value.
+    pub(crate) words: String,
+}
+
+/// The runs of letters and digits in a value, each between spaces. They stay the same when the value is quoted in another.
+pub(crate) fn words(value: &Value) -> String {
+    let text = value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned);
+    let words = text
+        .split(|it: char| !it.is_alphanumeric())
+        .filter(|it| !it.is_empty());
+    format!(" {} ", Vec::from_iter(words).join(" "))
+}
+
+/// A difference from the reference that a scenario's fault causes even in a correct application.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Allowance {
+    /// Writes in flight overtake one that fails for good. It is enough that a replay restores the order.
+    ReplayedOrder,
+    /// Records are in another partition, which the output may name. It is enough that their number is right.
+    MovedRecords,
 }
 
 /// The output that a run should have.
@@ -79,6 +106,9 @@ pub(crate) struct Delivery {
 pub(crate) struct Expected {
     /// Without the duplicates that only one of the two runs without faults had.
     items: Vec<Item>,
+    /// The [`words`] of each item's value, and of each input record's.
+    words: BTreeMap<Item, String>,
+    pub(crate) input_words: Vec<String>,
     /// The topics and keys whose order is judged.
     pub(crate) ordered: BTreeSet<(String, String)>,
 }
@@ -92,6 +122,8 @@ pub(crate) struct Comparison {
     pub(crate) reordered: Vec<Item>,
     /// What the reference does not have.
     pub(crate) unexpected: Vec<Item>,
+    /// The records in output topics that the reference leaves empty.
+    pub(crate) dead_letters: Vec<Item>,
 }
 
 fn counts<'a>(items: impl Iterator<Item = &'a Item>) -> BTreeMap<&'a Item, usize> {
@@ -127,7 +159,11 @@ impl Expected {
         let items = first.iter().map(|it| &it.item);
         Some(Self {
             items: items.filter(|it| take(&mut left, it)).cloned().collect(),
-            ordered: BTreeSet::new(),
+            words: first
+                .iter()
+                .map(|it| (it.item.clone(), it.words.clone()))
+                .collect(),
+            ..Self::default()
         })
     }
 
@@ -138,6 +174,40 @@ impl Expected {
     /// How many records look like an earlier one.
     pub(crate) fn ambiguous(&self) -> usize {
         self.items.len() - counts(self.items.iter()).len()
+    }
+
+    /// Like [`compare`](Self::compare), without the differences that `allowance` excuses.
+    pub(crate) fn compare_with(
+        &self,
+        output: &[Delivery],
+        allowance: Option<Allowance>,
+    ) -> Comparison {
+        let mut found = self.compare(output);
+        match allowance {
+            Some(Allowance::ReplayedOrder) => {
+                let mut seen = BTreeSet::new();
+                let latest = output.iter().rev().filter(|it| seen.insert(&it.item));
+                let mut latest = Vec::from_iter(latest.cloned());
+                latest.reverse();
+                if self.reordered(&latest).is_empty() {
+                    found.reordered.clear();
+                }
+            }
+            Some(Allowance::MovedRecords) if found.missing.len() == found.unexpected.len() => {
+                (found.missing, found.unexpected) = Default::default();
+            }
+            _ => {}
+        }
+        found
+    }
+
+    /// Whether the dead letters quote each missing record, or as many input records.
+    fn are_quoted(&self, missing: &[Item], dead_letters: &[&Delivery]) -> bool {
+        let is_quoted = |words: &String| dead_letters.iter().any(|it| it.words.contains(words));
+        missing
+            .iter()
+            .all(|it| self.words.get(it).is_some_and(is_quoted))
+            || self.input_words.iter().filter(|it| is_quoted(it)).count() >= missing.len()
     }
 
     pub(crate) fn compare(&self, output: &[Delivery]) -> Comparison {
@@ -161,7 +231,15 @@ impl Expected {
                 comparison.missing.push(item.clone());
             }
         }
-        comparison.unexpected = elsewhere.into_values().flatten().cloned().collect();
+        let topics = BTreeSet::from_iter(self.items.iter().map(|it| &it.topic));
+        let is_dead = |item: &Item| !topics.contains(&item.topic);
+        let others = elsewhere.into_values().flatten();
+        comparison.unexpected = others.filter(|it| !is_dead(it)).cloned().collect();
+        let dead_letters = Vec::from_iter(output.iter().filter(|it| is_dead(&it.item)));
+        if !dead_letters.is_empty() && self.are_quoted(&comparison.missing, &dead_letters) {
+            comparison.missing.clear();
+        }
+        comparison.dead_letters = dead_letters.iter().map(|it| it.item.clone()).collect();
         comparison.reordered = self.reordered(output);
         comparison
     }
@@ -197,7 +275,9 @@ pub(crate) enum Course {
     Completed,
     /// The application did not do what the fault needs. A part of the input may be unwritten.
     FaultNotReached,
-    /// The application made no progress before the last step. A part of the input may be unwritten.
+    /// The application stopped making progress before the fault. A part of the input may be unwritten.
+    TimedOutEarly,
+    /// The same, after the fault.
     TimedOut,
 }
 
@@ -216,7 +296,9 @@ pub(crate) fn verdict(guarantee: Guarantee, found: &Comparison, evidence: Eviden
     let is_exact = guarantee == Guarantee::ExactlyOnce;
     let (missing, unexpected) = (found.missing.len(), found.unexpected.len());
     // Each unexpected record may be a missing one with other content, such as another timestamp.
-    let is_short = missing > unexpected && !evidence.has_other_output;
+    // And a dead letter may stand for any number of them.
+    let is_short =
+        missing > unexpected && !evidence.has_other_output && found.dead_letters.is_empty();
     if is_short && evidence.has_moved_on {
         Verdict::Lost
     } else if is_exact && !found.duplicates.is_empty() {
@@ -227,6 +309,8 @@ pub(crate) fn verdict(guarantee: Guarantee, found: &Comparison, evidence: Eviden
         Verdict::CheckFailed
     } else if evidence.course == Course::FaultNotReached {
         Verdict::FaultNotReached
+    } else if evidence.course == Course::TimedOutEarly {
+        Verdict::StuckWithoutFault
     } else if is_short || evidence.has_check_failed || evidence.course == Course::TimedOut {
         Verdict::Stuck
     } else if missing > 0 || (is_exact && unexpected > 0) {

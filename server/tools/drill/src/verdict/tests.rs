@@ -25,6 +25,7 @@ fn output(words: &str) -> Vec<Delivery> {
             },
             partition: partition.parse().unwrap(),
             key: id[..1].to_owned(),
+            words: super::words(&id.into()),
         }
     };
     words.split_whitespace().map(delivery).collect()
@@ -152,4 +153,66 @@ fn the_reference_is_what_both_runs_have() {
     assert!(expected("a1", "a1 a2").is_none());
     let agreed = expected("a1 a1 b1 b1 a2", "a1 b1 b1 a2 a2").unwrap();
     assert_eq!((agreed.count(), agreed.ambiguous()), (4, 1));
+}
+
+#[test]
+fn a_time_out_before_the_fault_breaks_no_promise() {
+    let early = Evidence {
+        course: Course::TimedOutEarly,
+        ..UNCOMMITTED
+    };
+    assert_eq!(verdicts("a1", early), [StuckWithoutFault; 2]);
+    assert!(Stuck.is_broken() && !StuckWithoutFault.is_broken());
+}
+
+#[test]
+fn dead_letters_count_for_the_records_that_they_quote() {
+    assert_eq!(
+        verdicts("a1 b1 dead:error,a2 dead:error,b2", COMMITTED),
+        [Passed; 2]
+    );
+    assert_eq!(
+        verdicts(r#"a1 b1 dead:[\"a2\",\"b2\"]"#, COMMITTED),
+        [Passed; 2]
+    );
+    for unquoted in ["dead:failed", "dead:failed dead:again", "dead:error,a2,b22"] {
+        assert_eq!(
+            verdicts(&format!("a1 b1 {unquoted}"), COMMITTED),
+            [NotJudged; 2]
+        );
+    }
+}
+
+#[test]
+fn dead_letters_may_quote_the_input_instead() {
+    let reference = output("a1 a2 a3");
+    let mut expected = Expected::of(&reference, &reference).unwrap();
+    expected.input_words = Vec::from(["in-1", "in-2", "in-3"].map(|it| words(&it.into())));
+    assert!(
+        expected
+            .compare(&output("a1 dead:in-2,in-3"))
+            .missing
+            .is_empty()
+    );
+    assert_eq!(expected.compare(&output("a1 dead:in-2")).missing.len(), 2);
+}
+
+#[test]
+fn an_allowance_excuses_only_what_the_fault_explains() {
+    let reference = output("a1 a2 a3");
+    let mut expected = Expected::of(&reference, &reference).unwrap();
+    expected.ordered = keys_in_one_partition(&reference);
+    let judge = |words, allowance| {
+        verdict(
+            AtLeastOnce,
+            &expected.compare_with(&output(words), allowance),
+            COMMITTED,
+        )
+    };
+    assert_eq!(judge("a1 a3 a2 a3", None), Reordered);
+    assert_eq!(judge("a1 a3 a2 a3", Some(Allowance::ReplayedOrder)), Passed);
+    assert_eq!(judge("a1 a3 a2", Some(Allowance::ReplayedOrder)), Reordered);
+    assert_eq!(judge("a1 a8 a9", None), NotJudged);
+    assert_eq!(judge("a1 a8 a9", Some(Allowance::MovedRecords)), Passed);
+    assert_eq!(judge("a1 a9", Some(Allowance::MovedRecords)), Lost);
 }

@@ -8,9 +8,9 @@
 //! # Why a slow application does not fail
 //!
 //! A fault is tied to a request, and not to the clock. Time decides only how long the drill waits (`pace`), and every
-//! wait grows with the application's and the machine's slowness. A time-out is "stuck", never "lost".
-//! A record counts as lost only if the application will not read it again, because
-//! it has committed the whole input or resumes at its end, and has been shut down without writing it.
+//! wait grows with the application's and the machine's slowness. A time-out is "stuck", never "lost". A record counts
+//! as lost only if the application will not read it again, because it has committed the whole input or resumes at its
+//! end, and has been shut down without writing it.
 
 mod application;
 mod arguments;

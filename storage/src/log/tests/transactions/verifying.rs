@@ -36,6 +36,32 @@ fn only_the_first_batch_of_a_transaction_needs_a_guard() {
 }
 
 #[test]
+fn after_a_restart_a_batch_has_duplicates_until_its_transaction_ends() {
+    let (fixture, log) = new_log();
+    let send =
+        |log: &Log, sequence| write(log, (1, 0), sequence, 0, begin(log, (1, 0), sequence, 1));
+    for sequence in 0..3 {
+        send(&log, sequence).unwrap();
+    }
+    // A snapshot has only the last batch, so the first is searched in the log.
+    let restart = |log: Log| {
+        let end_offset = log.log_end_offset();
+        log.close().unwrap();
+        drop(log);
+        fixture.open_with(true, end_offset)
+    };
+    let log = restart(log);
+    assert_eq!(send(&log, 0).unwrap(), 0);
+    end(&log, (1, 0), ABORT, 1).unwrap();
+    let log = restart(log);
+    for sequence in [0, 2] {
+        let reused = send(&log, sequence);
+        assert!(matches!(reused, Err(OutOfOrderSequence(_))), "{reused:?}");
+    }
+    assert_eq!(send(&log, 3).unwrap(), 4);
+}
+
+#[test]
 fn a_guard_does_not_outlive_what_may_have_ended_its_transaction() {
     let events: [fn(&Log); 4] = [
         |log| end(log, (1, 0), ABORT, 1).unwrap(),

@@ -113,6 +113,7 @@ def test_a_wrong_call_gets_400_with_its_field(cluster):
         ("delay_requests", {"api": "Fetch", "ms": 3_600_001}, "ms"),
         ("disconnect_requests", {"api": "Fetch", "when": "during"}, "when"),
         ("hold_requests", {"api": "Fetch", "skip": -1}, "skip"),
+        ("wait_for_held_requests", {"count": 0}, "count"),
         ("release_requests", {"error": "NO_SUCH_ERROR"}, "error"),
         ("rebalance_group", {"group": "absent"}, "group"),
         ("evict_member", {"group": "absent"}, "group"),

@@ -295,14 +295,27 @@ def test_dropping_discards_the_requests_behind_the_held_one_and_ends_only_the_ho
     cluster.hold_requests("OffsetCommit", optional=True)
     for value in ("held", "behind it"):
         begin_send(producer, value)
-    until(lambda: ("hold", None) in outcomes(cluster, "Produce"))
+    cluster.wait_for_held_requests()
+    assert cluster.state().held_requests == 1
     assert producer.flush(GLANCE_S) == 2
     producer.purge()
 
     assert cluster.drop_requests() == 1
     assert cluster.state().request_faults == [RequestFault(api="OffsetCommit", kind="hold", remaining=1)]
+    assert cluster.state().held_requests == 0
     send(clients.producer(), "last")
     assert clients.read() == ["first", "last"]
+
+
+@pytest.mark.parametrize("end", ["stop_broker", "kill_broker"])
+def test_a_broker_that_goes_ends_the_holds_of_its_requests(cluster, clients, end):
+    cluster.hold_requests("Produce", count=2)
+    producers = [clients.producer(), clients.producer()]
+    for producer in producers:
+        begin_send(producer, "held")
+    cluster.wait_for_held_requests(count=2)
+    getattr(cluster, end)(1)
+    until(lambda: cluster.state().held_requests == 0)
 
 
 def test_clearing_the_faults_releases_a_held_request(cluster, clients):

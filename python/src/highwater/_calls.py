@@ -175,7 +175,8 @@ class Calls(ABC):
     def rebalance_group(self, group: str) -> None:
         """Begins an orderly rebalance, and returns without waiting for the members.
 
-        Each consumer revokes all its partitions, also a cooperative one, and then gets a new assignment.
+        Each consumer revokes all its partitions, and then gets a new assignment. Kafka Streams, share consumers and
+        cooperative assignors other than cooperative-sticky keep their assignments.
         """
         self._post("rebalance_group", group=group)
 
@@ -334,6 +335,10 @@ class Calls(ABC):
             when=when,
         )
 
+    def wait_for_held_requests(self, *, count: int = 1) -> None:
+        """Returns when at least `count` requests are being held. A connection has at most one."""
+        self._post("wait_for_held_requests", count=count)
+
     def release_requests(self, *, error: str | int | None = None) -> int:
         """Lets the held requests go on, or fails them with `error`. Returns how many there were.
 
@@ -441,6 +446,7 @@ class Calls(ABC):
             brokers=_parse(Broker, answer["brokers"]),
             partitions=_parse(PartitionState, answer["partitions"]),
             request_faults=_parse(RequestFault, answer["request_faults"]),
+            held_requests=answer.get("held_requests", 0),
         )
 
     def requests(self) -> list[Request]:

@@ -85,11 +85,12 @@ class RequestFault:
 
 @dataclass(frozen=True)
 class State:
-    """The brokers, the partitions, and the request faults that are left."""
+    """The brokers, the partitions, the request faults that are left, and the number of requests being held."""
 
     brokers: list[Broker]
     partitions: list[PartitionState]
     request_faults: list[RequestFault]
+    held_requests: int = 0
 
     def partition(self, topic: str, partition: int) -> PartitionState:
         """Picks one of the partitions. Raises KeyError if there is no such partition."""
@@ -173,7 +174,8 @@ class Request:
         id: Its number in the log, from 1.
         time: When the broker began to handle it, in milliseconds since 1970.
         commit: In EndTxn, True for a commit and False for an abort.
-        answered: Whether the response has been passed to the connection.
+        answered: Whether the response has been passed to the connection. Stays False if the connection was closed
+            instead, and for Produce with acks=0.
         partitions: The first 64 partitions that it names.
     """
 

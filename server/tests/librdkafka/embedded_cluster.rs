@@ -181,7 +181,7 @@ fn a_held_request_is_dropped_and_its_retry_released() {
     hold().unwrap();
     std::thread::scope(|scope| {
         let written = scope.spawn(|| write(&cluster, "t"));
-        cluster.wait_for_request_faults().unwrap();
+        cluster.wait_for_held_requests(1).unwrap();
         hold().unwrap();
         assert_eq!(cluster.drop_requests(), Ok(1));
         cluster.wait_for_request_faults().unwrap();

@@ -309,6 +309,10 @@ async fn call(cluster: &Cluster, name: &str, mut fields: Fields) -> Result<Value
             let (requests, fault) = fields.request_fault(name)?;
             return cluster.add_request_fault(requests, fault).map(done);
         }
+        "wait_for_held_requests" => {
+            let count: Option<usize> = fields.last("count")?;
+            cluster.wait_for_held_requests(count.unwrap_or(1)).await?;
+        }
         "release_requests" => {
             let error = fields.last::<Option<Value>>("error")?.map(error_text);
             let (count, warning) = cluster.release_requests(error.as_deref())?;

@@ -30,7 +30,7 @@ use crate::node::{Node, Serving};
 use crate::plan::{CONTROLLER, MAX_BROKERS, Options, Plan, Settings, node_name};
 use crate::port::Port;
 use crate::requests::Faults;
-use crate::state::{BrokerInfo, BrokerState, ClusterState, PartitionInfo};
+use crate::state::BrokerState;
 
 /// How long a call waits for its change to take effect. Shorter than the HTTP server's connection timeout.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(25);
@@ -53,7 +53,7 @@ pub struct Cluster {
     /// The killed brokers whose failover no call has waited for yet, each with the metadata from before its death.
     pub(crate) failovers: Mutex<BTreeMap<i32, Arc<ClusterImage>>>,
     /// The listener ports in the order described at [`Plan::first_port`], followed by the console ports, if any.
-    ports: Vec<Arc<Port>>,
+    pub(crate) ports: Vec<Arc<Port>>,
     registry_ports: Vec<Arc<Port>>,
     topics: Vec<InitialTopic>,
     initial: Arc<InitialData>,
@@ -480,73 +480,6 @@ impl Cluster {
         };
         self.until_decided("not all replicas are back in sync", is_recovered)
             .await
-    }
-
-    /// Whether a broker is starting, running, paused or stopped.
-    pub fn broker_state(&self, id: i32) -> BrokerState {
-        self.node(id)
-            .map_or(BrokerState::Stopped, |node| node.state())
-    }
-
-    /// The value for a client's `bootstrap.servers`.
-    pub fn bootstrap_servers(&self) -> String {
-        Vec::from_iter(self.brokers().map(|broker| broker.address)).join(",")
-    }
-
-    /// The addresses of the inter-broker listener. Its clients are super users and bypass request faults.
-    pub fn admin_servers(&self) -> String {
-        let count = self.plan.brokers as usize;
-        Vec::from_iter(
-            self.ports[count..2 * count]
-                .iter()
-                .map(|port| port.address.to_string()),
-        )
-        .join(",")
-    }
-
-    /// The URL of each broker's console. Empty if consoles are disabled.
-    pub fn console_urls(&self) -> Vec<String> {
-        let ports = self.ports.iter().skip(2 * self.plan.brokers as usize + 1);
-        ports
-            .map(|port| format!("http://{}/", port.address))
-            .collect()
-    }
-
-    fn brokers(&self) -> impl Iterator<Item = BrokerInfo> {
-        self.broker_ids()
-            .zip(&self.ports)
-            .map(|(id, port)| BrokerInfo {
-                id,
-                address: port.address.to_string(),
-                state: self.broker_state(id),
-            })
-    }
-
-    fn partitions(&self, image: &ClusterImage) -> Vec<PartitionInfo> {
-        let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect();
-        let partitions = image.topics().flat_map(|topic| {
-            (0..)
-                .zip(&topic.partitions)
-                .map(move |(index, partition)| PartitionInfo {
-                    topic: topic.name.to_string(),
-                    partition: index,
-                    leader: partition.leader.map(|id| id.0),
-                    leader_epoch: partition.leader_epoch.0,
-                    replicas: ids(&partition.replicas),
-                    isr: ids(&partition.isr),
-                    held: self.faults.held(topic.id, index),
-                })
-        });
-        partitions.collect()
-    }
-
-    pub(crate) fn state(&self) -> Result<ClusterState> {
-        Ok(ClusterState {
-            brokers: self.brokers().collect(),
-            partitions: self.partitions(&*self.image()?),
-            request_faults: self.faults.remaining(),
-            schema_registry_urls: self.schema_registry_urls.clone(),
-        })
     }
 }
 

@@ -322,6 +322,11 @@ impl EmbeddedCluster {
             .map(drop)
     }
 
+    /// Waits until at least `count` requests are being held. A connection has at most one.
+    pub fn wait_for_held_requests(&self, count: usize) -> Result<(), CallError> {
+        self.call(self.cluster.wait_for_held_requests(count))
+    }
+
     /// Lets the held requests go on, or fails them with `error` as [`fail_requests`](Self::fail_requests) does. Removes the
     /// holds that have caught a request, and returns the number of held requests.
     pub fn release_requests(&self, error: Option<&str>) -> Result<usize, CallError> {

@@ -22,7 +22,7 @@ pub(crate) struct Port {
     callers: i32,
     pub(crate) address: SocketAddr,
     /// Keeps the operating system from giving the port away. This socket never listens, so connections are refused
-    /// unless the node is listening.
+    /// unless the node is listening. Another server that asks for this very port can still take it meanwhile.
     _reservation: HeldPort,
     /// Receives connections from other nodes while the node is listening. These are in-memory connections rather than
     /// TCP, so that the network knows which node opened each one.

@@ -1,8 +1,11 @@
 //! The state of a cluster as it is reported to tests.
 
+use highwater_replication::cluster::ClusterImage;
+use highwater_storage::BrokerId;
 use serde::Serialize;
 
-use crate::FaultKind;
+use crate::error::Result;
+use crate::{Cluster, FaultKind};
 
 /// A snapshot of a cluster's state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -14,6 +17,8 @@ pub struct ClusterState {
     pub partitions: Vec<PartitionInfo>,
     /// The pending request faults, in the order in which they are matched against requests.
     pub request_faults: Vec<RequestFaultInfo>,
+    /// How many requests `hold_requests` is holding now.
+    pub held_requests: usize,
     /// The URL of each broker's schema registry. Empty if the registry is off.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub schema_registry_urls: Vec<String>,
@@ -121,4 +126,74 @@ pub struct GroupOffset {
     pub topic: String,
     pub partition: i32,
     pub offset: i64,
+}
+
+impl Cluster {
+    /// Whether a broker is starting, running, paused or stopped.
+    pub fn broker_state(&self, id: i32) -> BrokerState {
+        self.node(id)
+            .map_or(BrokerState::Stopped, |node| node.state())
+    }
+
+    /// The value for a client's `bootstrap.servers`.
+    pub fn bootstrap_servers(&self) -> String {
+        Vec::from_iter(self.brokers().map(|broker| broker.address)).join(",")
+    }
+
+    /// The addresses of the inter-broker listener. Its clients are super users and bypass request faults.
+    pub fn admin_servers(&self) -> String {
+        let count = self.plan.brokers as usize;
+        Vec::from_iter(
+            self.ports[count..2 * count]
+                .iter()
+                .map(|port| port.address.to_string()),
+        )
+        .join(",")
+    }
+
+    /// The URL of each broker's console. Empty if consoles are disabled.
+    pub fn console_urls(&self) -> Vec<String> {
+        let ports = self.ports.iter().skip(2 * self.plan.brokers as usize + 1);
+        ports
+            .map(|port| format!("http://{}/", port.address))
+            .collect()
+    }
+
+    fn brokers(&self) -> impl Iterator<Item = BrokerInfo> {
+        self.broker_ids()
+            .zip(&self.ports)
+            .map(|(id, port)| BrokerInfo {
+                id,
+                address: port.address.to_string(),
+                state: self.broker_state(id),
+            })
+    }
+
+    pub(crate) fn partitions(&self, image: &ClusterImage) -> Vec<PartitionInfo> {
+        let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect();
+        let partitions = image.topics().flat_map(|topic| {
+            (0..)
+                .zip(&topic.partitions)
+                .map(move |(index, partition)| PartitionInfo {
+                    topic: topic.name.to_string(),
+                    partition: index,
+                    leader: partition.leader.map(|id| id.0),
+                    leader_epoch: partition.leader_epoch.0,
+                    replicas: ids(&partition.replicas),
+                    isr: ids(&partition.isr),
+                    held: self.faults.held(topic.id, index),
+                })
+        });
+        partitions.collect()
+    }
+
+    pub(crate) fn state(&self) -> Result<ClusterState> {
+        Ok(ClusterState {
+            brokers: self.brokers().collect(),
+            partitions: self.partitions(&*self.image()?),
+            request_faults: self.faults.remaining(),
+            held_requests: self.faults.held_requests(),
+            schema_registry_urls: self.schema_registry_urls.clone(),
+        })
+    }
 }

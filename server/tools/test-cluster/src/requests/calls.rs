@@ -23,6 +23,14 @@ impl Cluster {
         }
     }
 
+    pub(crate) async fn wait_for_held_requests(&self, count: usize) -> Result {
+        if count == 0 {
+            return Err(CallError::invalid("count", "must be at least 1"));
+        }
+        let lacking = format!("the number of held requests is still below {count}");
+        until(&lacking, || self.faults.held_requests() >= count).await
+    }
+
     /// Lets the held requests go on, or fails them with `error`. Returns how many there were, and a warning if the error
     /// code is unknown.
     pub(crate) fn release_requests(&self, error: Option<&str>) -> Result<(usize, Option<String>)> {
@@ -45,7 +53,7 @@ impl Cluster {
     pub(crate) fn end_holds(&self, fate: Fate) -> Result<usize> {
         match self.faults.end_holds(fate) {
             0 => Err(CallError::conflict(
-                "no request is being held; call hold_requests and wait_for_request_faults first",
+                "no request is being held; call hold_requests and wait_for_held_requests first",
             )),
             count => Ok(count),
         }

@@ -73,6 +73,10 @@ impl Faults {
         self.decide(Fate::Release);
     }
 
+    pub(crate) fn held_requests(&self) -> usize {
+        self.fate.lock().receiver_count()
+    }
+
     /// Ends the holds that have begun, and returns the number of held requests.
     pub(super) fn end_holds(&self, fate: Fate) -> usize {
         let mut rules = self.rules.lock();
@@ -101,7 +105,7 @@ impl Faults {
                     ))
                 });
         let delayed = Some(Arc::strong_count(&self.delayed) - 1).filter(|count| *count > 0);
-        let held = Some(self.fate.lock().receiver_count()).filter(|count| *count > 0);
+        let held = Some(self.held_requests()).filter(|count| *count > 0);
         let kinds = [
             ("holds followers back", list(holds)),
             (

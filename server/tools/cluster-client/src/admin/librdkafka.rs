@@ -5,6 +5,7 @@
 
 use std::path::Path;
 
+use highwater_host::java::SystemProperties;
 use highwater_host::text::decode_text;
 use highwater_sasl::{JaasEntry, Mechanism, Settings};
 
@@ -31,6 +32,16 @@ const CERTIFICATE: [&str; 2] = ["ssl.certificate.location", "ssl.certificate.pem
 const KEY: [&str; 2] = ["ssl.key.location", "ssl.key.pem"];
 const TRUST_STORE: [&str; 2] = ["ssl.truststore.location", "ssl.truststore.certificates"];
 const KEY_STORE: [&str; 2] = ["ssl.keystore.location", "ssl.keystore.key"];
+
+const JAVA_TRUST_STORE: &str = "javax.net.ssl.trustStore";
+/// What librdkafka does not take, so that it shows settings to be for Java.
+const ONLY_OF_JAVA: [&str; 5] = [
+    TRUST_STORE[0],
+    TRUST_STORE[1],
+    KEY_STORE[1],
+    "ssl.keystore.type",
+    JAAS,
+];
 
 const REFUSED: [&str; 5] = [
     "ssl.crl.location",
@@ -73,6 +84,23 @@ pub(super) const LITERAL: &[&str] = &[
 
 type Result<T = ()> = std::result::Result<T, KafkaError>;
 
+impl ClientProperties {
+    /// Without librdkafka's ways to turn off checks of the brokers, which are not meant for any other server.
+    #[doc(hidden)]
+    pub fn with_verification(&self) -> Self {
+        let is_unchecked = self
+            .get(IDENTIFICATION)
+            .is_some_and(|it| it.eq_ignore_ascii_case("none"));
+        self.without(|key| key == VERIFICATION || (is_unchecked && key == IDENTIFICATION))
+    }
+
+    /// Without librdkafka's TLS properties for the brokers, for a server that is not one of them.
+    #[doc(hidden)]
+    pub fn without_librdkafka_tls(&self) -> Self {
+        self.without(|key| TLS_KEYS.contains(&key) || REFUSED.contains(&key))
+    }
+}
+
 /// The properties that begin with a prefix, without it and under Java's names.
 pub(super) struct Translated<'a> {
     properties: &'a ClientProperties,
@@ -105,12 +133,13 @@ impl<'a> Translated<'a> {
 
     /// Returns whether the server's certificate is to be verified.
     pub(super) fn add_tls(&mut self) -> Result<bool> {
-        if let Some(key) = self.first_set(&REFUSED) {
+        if let Some(key) = REFUSED.into_iter().find(|key| self.applies(key)) {
             return Err(self.unusable(
                 key,
                 "this property of librdkafka is not supported; remove it",
             ));
         }
+        let is_verified = self.flag(VERIFICATION)? != Some(false) || !self.applies(VERIFICATION);
         if self
             .get(IDENTIFICATION)
             .is_some_and(|it| it.eq_ignore_ascii_case("none"))
@@ -144,7 +173,6 @@ impl<'a> Translated<'a> {
             self.set(KEY_STORE[1], key, own);
             self.set("ssl.keystore.certificate.chain", certificate, own);
         }
-        let is_verified = self.flag(VERIFICATION)?.unwrap_or(true);
         if !is_verified {
             warn(&format!(
                 "With {}=false, anybody on the network can pose as the server.",
@@ -239,6 +267,26 @@ impl<'a> Translated<'a> {
             Ok((format!("unsecuredLogin{option}"), value))
         };
         pairs.iter().map(option).collect()
+    }
+
+    /// Whether a key without a counterpart in Java is set and counts. Settings for Java mean what they do in Java, which
+    /// ignores the key, so only an option can add it to those.
+    fn applies(&self, key: &str) -> bool {
+        if self.get(key).is_none() {
+            return false;
+        }
+        let of_options = SystemProperties::of_process()
+            .get(JAVA_TRUST_STORE)
+            .map(|_| JAVA_TRUST_STORE);
+        let java = self.first_set(&ONLY_OF_JAVA).or(of_options);
+        let java = java.filter(|_| !self.properties.is_of_option(&self.full(key)));
+        if let Some(java) = java {
+            warn(&format!(
+                "The property {} has no effect, because {java} is set.",
+                self.full(key)
+            ));
+        }
+        java.is_none()
     }
 
     /// The first of librdkafka's keys that is set, unless Java's keys count instead.
@@ -392,6 +440,37 @@ mod tests {
         }
         let error = login("sasl.mechanism=PLAIN\nsasl.username=a", &[]).unwrap_err();
         assert!(error.starts_with("sasl.password: is needed"), "{error}");
+    }
+
+    #[test]
+    fn only_an_option_lowers_or_refuses_settings_for_java() {
+        const OFF: &str = "enable.ssl.certificate.verification=false\n";
+        let is_verified = |file: &str, options: &[(&str, &str)]| {
+            let path = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&path, file).unwrap();
+            let properties = ClientProperties::load_with(Some(path.path()), options).unwrap();
+            let of_registry = Translated::new(&properties.with_verification(), "").add_tls();
+            assert_ne!(of_registry, Ok(false));
+            Translated::new(&properties, "").add_tls().ok()
+        };
+        assert_eq!(is_verified(OFF, &[]), Some(false));
+        assert_eq!(is_verified("ssl.crl.location=a", &[]), None);
+        for java in ["ssl.truststore.location=a", "sasl.jaas.config=a"] {
+            let shared = format!("{OFF}ssl.crl.location=a\n{java}");
+            assert_eq!(is_verified(&shared, &[]), Some(true));
+            assert_eq!(is_verified(java, &[(VERIFICATION, "false")]), Some(false));
+            assert_eq!(is_verified(java, &[("ssl.crl.location", "a")]), None);
+        }
+    }
+
+    #[test]
+    fn another_server_gets_only_its_own_properties_of_librdkafka() {
+        let own = "schema.registry.ssl.ca.location";
+        let properties = ClientProperties::load_with(None, &[(CA[0], "a"), (own, "b")]).unwrap();
+        assert_eq!(
+            Vec::from_iter(properties.without_librdkafka_tls().keys()),
+            [own]
+        );
     }
 
     #[test]

@@ -133,6 +133,12 @@ impl ClientProperties {
         self.entries.iter().rfind(|property| property.key == key)
     }
 
+    pub(super) fn without(&self, is_dropped: impl Fn(&str) -> bool) -> Self {
+        let mut rest = self.clone();
+        rest.entries.retain(|it| !is_dropped(&it.key));
+        rest
+    }
+
     /// Whether a property is set, and not by the file.
     pub(super) fn is_of_option(&self, key: &str) -> bool {
         self.find(key).is_some_and(|it| it.place.is_none())

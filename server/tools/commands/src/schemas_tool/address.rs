@@ -41,7 +41,10 @@ impl RegistryOptions {
             .as_deref()
             .or(properties.get("schema.registry.url"))
         {
-            Some(urls) => Ok(Box::new(HttpRegistry::new(urls, &properties)?)),
+            Some(urls) => Ok(Box::new(HttpRegistry::new(
+                urls,
+                &properties.without_librdkafka_tls(),
+            )?)),
             None => self.discover(&properties).await.map_err(|error| {
                 anyhow!("{error:#}\nTo name a registry's address, add --registry URL.")
             }),

@@ -219,5 +219,5 @@ fn tls(properties: &ClientProperties) -> Result<ClientTls> {
     } else {
         ""
     };
-    Ok(properties.tls(prefix, [])?)
+    Ok(properties.with_verification().tls(prefix, [])?)
 }

@@ -56,7 +56,8 @@ fn mentions_security(given: &Entries) -> bool {
 /// What is advertised, for settings that would otherwise leave clients without an address.
 fn advertised(given: &Entries) -> Option<String> {
     if !given.contains_key(LISTENERS) {
-        let needs_listeners = given.contains_key(ROLES) || given.contains_key(CONTROLLER_NAMES);
+        // Without this key, the node starts with Kafka's default listener.
+        let needs_listeners = given.contains_key(CONTROLLER_NAMES);
         let is_for_image = match given.get(PROTOCOL_MAP) {
             Some(map) => NAMES.iter().all(|name| map.contains(&format!("{name}:"))),
             None => list(given, VOTERS).any(|voter| voter.ends_with(":29093")),
@@ -119,7 +120,7 @@ mod tests {
             ),
             (&[ADVERTISED, "LISTENER_SECURITY_PROTOCOL_MAP="], given),
             (&[LISTENERS], local),
-            (&[QUORUM], local),
+            (&[QUORUM, "CONTROLLER_LISTENER_NAMES=CONTROLLER"], local),
         ] {
             let variables = variables.join(" ");
             assert_eq!(
@@ -128,6 +129,15 @@ mod tests {
                 "{variables}"
             );
         }
+    }
+
+    #[test]
+    fn a_node_that_starts_without_the_images_listeners_does_not_get_them() {
+        let found = listeners(QUORUM).unwrap();
+        assert!(
+            found.starts_with("PLAINTEXT 9092 ") && !found.contains(','),
+            "{found}"
+        );
     }
 
     #[test]

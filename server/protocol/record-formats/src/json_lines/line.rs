@@ -197,7 +197,7 @@ fn plain(json: &str) -> Result<Option<Bytes>> {
 }
 
 /// JSON without the whitespace between its tokens, which in an indented file is not the record's own.
-fn without_layout(json: &[u8]) -> Vec<u8> {
+pub(super) fn without_layout(json: &[u8]) -> Vec<u8> {
     let (mut is_in_string, mut is_escaped) = (false, false);
     let mut bytes = json.to_vec();
     bytes.retain(|&byte| {

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use memchr::memmem::find_iter;
 
 use super::exports::{Doubt, Translator, is_of_kcat, looks_like_base64};
 use super::line::{Content, Field, FieldSchema, Line, Original, from_base64};
@@ -104,7 +105,9 @@ impl Reader {
 
     fn read_text(&mut self, number: u64, text: &str, take: &mut dyn FnMut(Entry)) -> Result<()> {
         // Go writes this escape for bytes that are not UTF-8, and rpk's records have the same fields as ours.
-        if text.contains("\\ufffd") {
+        let is_escape =
+            |at: usize| (at - text[..at].trim_end_matches('\\').len()).is_multiple_of(2);
+        if find_iter(text.as_bytes(), br"\ufffd").any(is_escape) {
             self.doubt(number, Doubt::Replaced);
         }
         let error = match Line::parse(text, number) {
@@ -139,15 +142,17 @@ impl Reader {
         let is_of_proxy = line.has_offset && line.timestamp.is_none();
         for (part, field) in [(Part::Key, &mut line.key), (Part::Value, &mut line.value)] {
             let is_base64 = self.is_base64[part as usize];
-            if (is_base64 || is_of_proxy)
-                && let Some(Content::Json(json)) = field.content
-                && let Ok(text) = serde_json::from_str::<String>(json)
-            {
-                if is_base64 {
-                    field.content = Some(Content::Binary(from_base64(&text)?));
-                } else if looks_like_base64(&text) {
-                    self.doubt(number, Doubt::Base64(part));
-                }
+            let json = match field.content {
+                Some(Content::Json(json)) if (is_base64 || is_of_proxy) && json != "null" => json,
+                _ => continue,
+            };
+            let text = serde_json::from_str::<String>(json).ok();
+            if is_base64 {
+                let text =
+                    text.with_context(|| format!("the {} is no string of Base64", part.name()))?;
+                field.content = Some(Content::Binary(from_base64(&text)?));
+            } else if text.is_some_and(|it| looks_like_base64(&it)) {
+                self.doubt(number, Doubt::Base64(part));
             }
         }
         Ok(())

@@ -10,8 +10,12 @@ pub(in crate::json_lines) enum Doubt {
     Windows1252,
     RawBytes,
     Seconds,
-    /// The tool prints null and empty alike.
-    TakenForNull(Part),
+    /// The record has no value, in the way of this tool.
+    NoValue(&'static str),
+    /// The tool has parsed JSON and printed it again.
+    Reprinted(Part),
+    /// kaf prints null and empty alike.
+    TakenForNull,
     TakenForEmpty,
     /// Kafdrop's word for null.
     WordEmpty,
@@ -41,11 +45,18 @@ impl Doubt {
             Self::Seconds => {
                 "the timestamp looks like seconds, but is read as milliseconds, which is a time in 1970.".to_owned()
             }
-            Self::TakenForNull(part) => format!(
-                "this export shows an empty {0} and null alike. Such a {0} is written as null{1}.",
-                part.name(),
-                ["", ", which is a tombstone"][part as usize]
+            Self::NoValue(tool) => format!(
+                "the record has no value, and is written as a tombstone, which deletes its key from a compacted \
+                 topic. That is how {tool} shows a tombstone, and possibly an empty value."
             ),
+            Self::Reprinted(part) => format!(
+                "the {} has another size than the original, so its spaces, escapes or digits have changed. For an \
+                 exact copy, save the messages with their raw data.",
+                part.name()
+            ),
+            Self::TakenForNull => {
+                "this export shows an empty key and null alike. Such a key is written as null.".to_owned()
+            }
             Self::TakenForEmpty => {
                 "this export shows an empty value and a tombstone alike. Such a value is written as empty.".to_owned()
             }

@@ -131,9 +131,15 @@ pub(super) fn headers(tool: Tool, json: &str) -> Result<Vec<Header>> {
     for item in items {
         // Lambda has an object from names to signed bytes.
         if let Ok(signed) = serde_json::from_str::<BTreeMap<String, Option<Vec<i16>>>>(item) {
-            let unsigned = |bytes: Vec<i16>| bytes.into_iter().map(|it| it as u8).collect();
-            let pairs = signed.into_iter();
-            headers.extend(pairs.map(|(name, bytes)| (name.into_bytes(), bytes.map(unsigned))));
+            for (name, bytes) in signed {
+                let is_byte = |it: &i16| (-128..=255).contains(it);
+                ensure!(
+                    bytes.iter().flatten().all(is_byte),
+                    "a header has a number that is no byte"
+                );
+                let unsigned = |bytes: Vec<i16>| bytes.into_iter().map(|it| it as u8).collect();
+                headers.push((name.into_bytes(), bytes.map(unsigned)));
+            }
         } else {
             headers.push(pair(
                 tool,

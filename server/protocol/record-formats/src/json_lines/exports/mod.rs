@@ -21,6 +21,7 @@ pub(super) use self::doubt::Doubt;
 pub(super) use self::fields::looks_like_base64;
 use self::fields::{Object, Shown, array, base64, looks_like_binary, string};
 use self::shapes::{LAMBDA, REST_PROXY, RPK, SHAPES, Shape, Tool};
+use super::line::without_layout;
 use super::{Part, Target};
 
 /// A key or a value.
@@ -143,13 +144,14 @@ impl Translator {
             members.push(format!("\"headers\":{}", json!(headers)));
         }
         for part in Part::BOTH {
-            let data = self.data(shape.tool, record, part)?;
+            let data = self.data(shape, record, part)?;
             members.push(self.members(part, data));
         }
         Ok(format!("{{{}}}", members.join(",")))
     }
 
-    fn data(&mut self, tool: Tool, record: &Object<'_>, part: Part) -> Result<Data> {
+    fn data(&mut self, shape: &Shape, record: &Object<'_>, part: Part) -> Result<Data> {
+        let tool = shape.tool;
         let (names, ids): (&[&str], _) = match part {
             Part::Key => (&["key", "Key"], ["key_schema_id", "keySchemaId"]),
             Part::Value => (
@@ -158,8 +160,8 @@ impl Translator {
             ),
         };
         let Some(json) = record.get(names) else {
-            if tool == Tool::Rpk && part == Part::Value {
-                self.doubts.push(Doubt::TakenForNull(part));
+            if part == Part::Value && !names.iter().any(|it| record.has(it)) {
+                self.doubts.push(Doubt::NoValue(shape.name));
             }
             return Ok(Data::Null);
         };
@@ -174,9 +176,9 @@ impl Translator {
                 bail!("it could not decode the {}", part.name())
             }
             (Tool::Kafdrop, _, Some("empty")) => return Ok(self.null(Doubt::WordEmpty)),
-            (Tool::Kaf, Part::Key, Some("")) => return Ok(self.null(Doubt::TakenForNull(part))),
+            (Tool::Kaf, Part::Key, Some("")) => return Ok(self.null(Doubt::TakenForNull)),
             (Tool::Kaf, Part::Value, Some("")) => self.doubts.push(Doubt::TakenForEmpty),
-            (_, _, Some(_)) if self.is_base64[part as usize] => {
+            _ if self.is_base64[part as usize] => {
                 return Ok(Data::Bytes(base64(json)?));
             }
             (Tool::Kcat, _, Some(text)) if self.is_latin1 => {
@@ -222,6 +224,9 @@ impl Translator {
                 .extend((shown.schema_id != 0).then_some(Doubt::NotEncoded(part)));
             return Ok(Data::Bytes(base64(raw.get())?));
         }
+        if self.is_base64[part as usize] {
+            return Ok(Data::Bytes(base64(&payload)?));
+        }
         // It leaves out a large text, and parses one that is JSON, which can lose quotes or digits.
         let length = string(&payload).map_or(payload.len(), |it| it.len());
         ensure!(
@@ -235,12 +240,22 @@ impl Translator {
             part.name(),
             shown.encoding
         );
-        Ok(match payload.as_str() {
-            _ if is_decoded => Data::Decoded(payload),
-            // The console parses any text that is JSON.
-            "null" => Data::Bytes(payload.into_bytes()),
-            _ => Data::Json(payload),
-        })
+        if is_decoded {
+            return Ok(Data::Decoded(payload));
+        }
+        let is_json = shown.encoding == "json";
+        let compact = without_layout(payload.as_bytes());
+        if is_json && shown.size.is_some_and(|it| it != compact.len()) {
+            self.doubts.push(Doubt::Reprinted(part));
+        }
+        // In our format, these would stand for a tombstone and for text without its quotes.
+        Ok(
+            if payload == "null" || (is_json && payload.starts_with('"')) {
+                Data::Bytes(compact)
+            } else {
+                Data::Json(payload)
+            },
+        )
     }
 
     /// The members of our line for a key or a value.

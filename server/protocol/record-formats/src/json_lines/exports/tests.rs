@@ -3,7 +3,7 @@ use std::sync::mpsc;
 
 use bytes::Bytes;
 
-use crate::json_lines::{Entry, Target, read};
+use crate::json_lines::{Entry, Reader, Target, read};
 
 const TIME: i64 = 1_700_000_000_123;
 
@@ -70,8 +70,19 @@ fn null_and_empty_are_kept_apart_and_what_is_open_is_said() {
     let ours = r#""topic":"x","partition":0,"offset":0"#;
     for (members, value, warning) in [
         (r#"AT,"payload":null"#, None, ""),
+        (r#""value":"\\ufffd""#, Some(r"\ufffd"), ""),
+        (
+            r#""partitionID":0,"offset":0,"value":{"payload":"a","encoding":"json","size":3}"#,
+            Some("\"a\""),
+            "",
+        ),
+        (
+            r#""partitionID":0,"offset":0,"value":{"payload":[1],"encoding":"json","size":5}"#,
+            Some("[1]"),
+            "another size",
+        ),
         (r#"AT,"payload":"""#, Some(""), ""),
-        (r#"AT,"timestamp":TIME"#, None, "is a tombstone"),
+        (r#"AT,"timestamp":TIME"#, None, "how rpk shows a tombstone"),
         (
             r#"AT,"timestamp":"ISO","payload":"""#,
             Some(""),
@@ -82,7 +93,11 @@ fn null_and_empty_are_kept_apart_and_what_is_open_is_said() {
             None,
             "Kafdrop",
         ),
-        (r#""Partition":0,"Offset":0,"Timestamp":"ISO""#, None, ""),
+        (
+            r#""Partition":0,"Offset":0,"Timestamp":"ISO""#,
+            None,
+            "as a tombstone",
+        ),
         (
             r#""Partition":0,"Offset":0,"Value":"/w==""#,
             Some("/w=="),
@@ -156,6 +171,10 @@ fn a_typo_or_a_damaged_export_is_refused() {
         (r#""Key":"k","Value":1"#, "found `Key`"),
         (r#""records":[{"key":1}]"#, "no value"),
         (
+            r#"AT,"eventSource":"aws:kafka","headers":[{"h":[300]}]"#,
+            "no byte",
+        ),
+        (
             r#"AT,"payload":null,"payload_error":"bad""#,
             "of kcat, but it has the unknown field `payload_error`",
         ),
@@ -180,5 +199,28 @@ fn a_typo_or_a_damaged_export_is_refused() {
     ] {
         let error = load(format!("{{{}}}", members.replace("AT", ours))).unwrap_err();
         assert!(error.contains(cause), "{members}: {error}");
+    }
+}
+
+#[test]
+fn a_value_that_is_said_to_be_base64_is_decoded_or_refused() {
+    for (text, expected) in [
+        (r#"{"value":"aGk="}"#, Some(Some("hi"))),
+        (r#"{"value":null}"#, Some(None)),
+        (r#"{"value":{"a":1}}"#, None),
+        (
+            r#"{"topic":"x","partition":0,"offset":0,"payload":{"a":1}}"#,
+            None,
+        ),
+        (
+            r#"{"partitionID":0,"offset":0,"value":{"payload":"aGk=","encoding":"text"}}"#,
+            Some(Some("hi")),
+        ),
+    ] {
+        let (mut reader, mut value) = (Reader::new(Target::new("t", 1, None)), None);
+        reader.is_base64 = [false, true];
+        let read = reader.read(1, text.as_bytes(), &mut |it| value = Some(it.value));
+        assert_eq!(read.is_ok(), expected.is_some(), "{text}");
+        assert_eq!(value, expected.map(|it| it.map(Bytes::from)), "{text}");
     }
 }

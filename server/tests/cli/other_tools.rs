@@ -27,7 +27,7 @@ fn produce_and_a_starting_broker_load_exports() {
         "--topic t --records first={}",
         file.path().display()
     ));
-    broker.assert_says("produce t --json", EXPORTS, 0, &["Line 1: ", "tombstone"]);
+    broker.assert_says("produce t --json", EXPORTS, 0, &["Line 1: ", "how rpk"]);
     for topic in ["first", "t"] {
         assert_eq!(
             broker.run(&format!("consume {topic} -e -f %k:%S:%h;")),

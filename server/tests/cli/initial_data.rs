@@ -299,17 +299,18 @@ fn a_saved_file_outlives_its_schema_and_the_default_retention() {
         std::fs::remove_dir_all(dir.path().join("data")).unwrap();
         start(dir.path(), options)
     };
-    write_schema(
-        dir.path(),
-        &format!("{cents}, {{'name': 'new', 'type': 'int', 'default': 7}}"),
-    );
+    write_schema(dir.path(), cents);
     let broker = Running::start(anew(options));
-    assert_eq!(
-        values(&broker.address("PLAINTEXT://"), "t"),
-        [r#"{"cents":5,"new":7}"#]
-    );
+    let server = broker.address("PLAINTEXT://");
     broker.until_logged("encoded by the latest version of t-value");
-    broker.until_logged("left out, such as `gone`");
+    broker.until_logged("`gone` is left out");
+    let said = printed(&format!(
+        "produce t --json -f {} -b {server}",
+        file.display()
+    ))
+    .unwrap_err();
+    assert!(said.contains("saved with another schema"), "{said}");
+    assert_eq!(values(&server, "t"), [r#"{"cents":5}"#]);
     broker.stop();
 
     write_schema(dir.path(), "{'name': 'cents', 'type': 'string'}");

@@ -68,17 +68,12 @@ impl Schemas for Registered {
     }
 
     fn is_missing(&self, name: &SchemaName) -> bool {
-        match name {
-            SchemaName::Subject(name, _) => !self.has_subject(name),
-            SchemaName::Id(id) => !self.subjects.has_id(*id),
-            SchemaName::Guid(guid, id) => self.subjects.id_of(*guid, *id).is_none(),
-        }
+        matches!(name, SchemaName::Guid(guid, id) if self.subjects.id_of(*guid, *id).is_none())
     }
 
-    fn adapt(&mut self, choice: &Choice, json: &str) -> Result<Option<(String, Option<String>)>> {
-        let encoder = self.encoder(choice)?;
-        let adapted = encoder.adapt(json);
-        Ok(adapted.map(|it| (it.json, it.dropped)))
+    fn adapt(&mut self, choice: &Choice, json: &str) -> Result<Option<(String, Vec<String>)>> {
+        let adapted = self.encoder(choice)?.adapt(json);
+        Ok(adapted.map(|it| (it.json, Vec::from_iter(it.losses))))
     }
 
     fn check(&mut self, choice: &Choice) -> Result<()> {

@@ -46,30 +46,8 @@ impl SchemaFiles {
             )),
             None => refuse_closed(registry, &mut planned).await,
         }
-        let versions = Vec::from_iter(planned.iter().map(|it| it.verdict.version()));
-        let is_matched = |it: &Outcome<'_>| it.file.is_bound && it.verdict != Verdict::NewSubject;
-        let holders = match planned.iter().find(|it| !is_matched(it)) {
-            Some(first) => self.holders(registry).await.map_err(at(&first.file.path))?,
-            None => vec![Vec::new(); planned.len()],
-        };
-        for (own, mut subjects) in planned.into_iter().zip(holders) {
-            let file = own.file;
-            if file.is_bound && own.verdict == Verdict::NewSubject && !subjects.is_empty() {
-                let (path, others) = (file.path.display(), some_of(&subjects));
-                checked.warnings.push(format!(
-                    "{path} is for the new subject {}, so it was not compared with {others}, which holds its type.",
-                    file.subject
-                ));
-            }
-            subjects.retain(|_| !file.is_bound);
-            if subjects.is_empty() || own.verdict != Verdict::NewSubject {
-                checked.outcomes.push(own);
-            }
-            for subject in subjects {
-                let outcome = self.outcome(registry, file, subject, &versions, options);
-                checked.outcomes.push(outcome.await?);
-            }
-        }
+        self.check_by_type(registry, planned, options, &mut checked)
+            .await?;
         let uncompared = self.uncompared(&checked.outcomes);
         if !uncompared.is_empty() {
             checked.warnings.push(format!(
@@ -175,7 +153,7 @@ impl SchemaFiles {
     }
 
     /// `earlier` has the version of each file before this one, unless that is new.
-    async fn outcome<'a>(
+    pub(crate) async fn outcome<'a>(
         &self,
         registry: &dyn Registry,
         file: &'a SchemaFile,

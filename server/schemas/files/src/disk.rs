@@ -51,11 +51,14 @@ pub(crate) fn read(path: &Path, mut format: Format) -> Result<Source> {
         format = name.parse::<Format>().map_err(at(path))?;
         text = std::mem::take(&mut export.schema);
     } else if format == Format::Json
-        && Names::of(Format::Avro, &text).is_ok_and(|it| it.own.is_some())
+        && Names::of(Format::Avro, &text).is_ok_and(|it| !it.defined.is_empty())
     {
         return Err(Cause::AvroAsJson.at(path));
     }
-    let names = Names::of(format, &text).map_err(at(path))?;
+    let names = Names::of(format, &text).map_err(|error| match export {
+        Some(_) => Cause::InvalidExport(error).at(path),
+        None => Cause::Invalid(error).at(path),
+    })?;
     Ok(Source {
         format,
         text,

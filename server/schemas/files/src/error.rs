@@ -41,6 +41,8 @@ pub(crate) enum Cause {
     ListOfExports,
     #[error("this is a malformed export of a registry: {0}")]
     MalformedExport(serde_json::Error),
+    #[error("in the exported schema: {0}")]
+    InvalidExport(highwater_schema_formats::Error),
     #[error(
         "it refers to version {1} of {0}: save that beside it, as `schemas get {0} {1} --json` prints it"
     )]

@@ -7,7 +7,7 @@ use highwater_schema_formats::{Format, Import, Names, Origin, Schema};
 
 use crate::disk::{self, Source, below, folder_of, real};
 use crate::error::{Cause, Result, at};
-use crate::json_file::Meaning;
+use crate::json_file::{Export, Meaning};
 use crate::outcome::some_of;
 use crate::search::Search;
 
@@ -187,8 +187,10 @@ fn topic_subject(path: &Path) -> Option<&str> {
 /// Splits `TOPIC=FILE` into the subject of the topic's values, and the file. `TOPIC-key=FILE` is for its keys. A file
 /// whose name has an equals sign is just that file.
 fn binding(entry: &Path) -> (Option<String>, &Path) {
+    let is_legal = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
+    let is_name = |topic: &str| !topic.is_empty() && topic.chars().all(is_legal);
     match entry.to_str().and_then(|it| it.split_once('=')) {
-        Some((topic, path)) if !topic.is_empty() && !topic.contains('/') && !entry.exists() => {
+        Some((topic, path)) if is_name(topic.trim()) && !entry.exists() => {
             let suffix = if is_of_topic(topic.trim()) {
                 ""
             } else {
@@ -225,8 +227,9 @@ fn files_of<'a>(
                 continue;
             }
             Meaning::Data => return Err(Cause::Data.at(&file)),
-            Meaning::Unconstrained => warnings.push(format!(
-                "{} is read as a JSON Schema that accepts every value.",
+            Meaning::Doubtful => warnings.push(format!(
+                "{} is read as a JSON Schema, but it has no \"$schema\" or \"type\". If it is data, that schema may accept \
+                 every value.",
                 file.display()
             )),
             Meaning::Schema => {}
@@ -297,7 +300,7 @@ impl Reader {
         let file = SchemaFile {
             path: path.clone(),
             is_bound: is_of_topic(&subject) || exported.is_some(),
-            is_export: export.is_some(),
+            is_export: export.is_some_and(Export::is_stored),
             subject,
             format,
             text: source.text,

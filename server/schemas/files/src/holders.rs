@@ -3,11 +3,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use highwater_schema_formats::{Format, Names};
-use highwater_subjects::Code;
+use highwater_schema_formats::{Format, Names, Relation};
 use serde::Deserialize;
 
-use crate::{CallError, Registry, SchemaFile, SchemaFiles, Stored, escaped};
+use crate::error::Result;
+use crate::{Checked, Options, Outcome, Registry, SchemaFiles, Stored, Verdict, escaped};
 
 #[derive(Deserialize)]
 struct Listed {
@@ -16,18 +16,119 @@ struct Listed {
     stored: Stored,
 }
 
+/// A subject whose latest version has the type of a file.
+struct Holder {
+    subject: String,
+    relation: Relation,
+    type_name: String,
+}
+
 impl SchemaFiles {
-    /// For each file, the subjects whose latest version has its type, apart from the files' own subjects.
-    pub(crate) async fn holders(
+    /// Adds to `checked` the outcome of each file for its `own` subject, and for the others that hold its type.
+    pub(crate) async fn check_by_type<'a>(
+        &'a self,
+        registry: &dyn Registry,
+        own: Vec<Outcome<'a>>,
+        options: Options,
+        checked: &mut Checked<'a>,
+    ) -> Result<()> {
+        let versions = Vec::from_iter(own.iter().map(|it| it.verdict.version()));
+        let (mut compared, mut nesting) = (Vec::new(), Vec::new());
+        let holders = self.holders(registry, &mut checked.warnings).await;
+        for (file, holders) in self.files.iter().zip(holders) {
+            for holder in holders {
+                if holder.relation == Relation::Part {
+                    nesting.push((file, holder));
+                } else {
+                    let outcome =
+                        self.outcome(registry, file, holder.subject.clone(), &versions, options);
+                    compared.push((outcome.await?, holder));
+                }
+            }
+        }
+        let is_settled = |it: &Outcome<'_>| matches!(it.verdict, Verdict::Known { version, latest, .. } if version == latest);
+        let settled = compared.iter().filter(|it| is_settled(&it.0));
+        let settled = HashSet::<_>::from_iter(settled.map(|it| it.0.subject.clone()));
+        let mut counted = Vec::new();
+        for (
+            outcome,
+            Holder {
+                subject,
+                relation,
+                type_name,
+            },
+        ) in compared
+        {
+            let path = outcome.file.path.display();
+            let excuse = if outcome.file.is_bound {
+                Some(format!("it is for {}", outcome.file.subject))
+            } else if relation == Relation::SameTitle && settled.contains(&subject) {
+                Some("another file is that subject's latest version".to_owned())
+            } else {
+                None
+            };
+            if matches!(outcome.verdict, Verdict::Incompatible(_)) {
+                checked.warnings.push(match &excuse {
+                    Some(excuse) => format!(
+                        "{path} is incompatible with {subject}, which also holds {type_name}. That fails no check, \
+                         because {excuse}."
+                    ),
+                    None => format!(
+                        "{path} was compared with {subject}, because that holds {type_name}. To check it against \
+                         only one topic, pass TOPIC=FILE."
+                    ),
+                });
+            }
+            if excuse.is_none() || (is_settled(&outcome) && !outcome.file.is_bound) {
+                counted.push(outcome);
+            }
+        }
+        for (
+            file,
+            Holder {
+                subject, type_name, ..
+            },
+        ) in nesting
+        {
+            if counted.iter().all(|it| it.subject != subject) {
+                checked.warnings.push(format!(
+                    "{} was not compared with {subject}, although both define {type_name}. Check the file of that \
+                     subject's whole schema too.",
+                    file.path.display()
+                ));
+            }
+        }
+        for own in own {
+            let others =
+                Vec::from_iter(counted.extract_if(.., |it| it.file.subject == own.subject));
+            if others.is_empty() || own.verdict != Verdict::NewSubject {
+                checked.outcomes.push(own);
+            }
+            checked.outcomes.extend(others);
+        }
+        Ok(())
+    }
+
+    /// The holders of each file's type, apart from the files' own subjects.
+    async fn holders(
         &self,
         registry: &dyn Registry,
-    ) -> Result<Vec<Vec<String>>, CallError> {
-        let mut holders = vec![Vec::new(); self.files.len()];
+        warnings: &mut Vec<String>,
+    ) -> Vec<Vec<Holder>> {
+        let mut holders = Vec::from_iter(self.files.iter().map(|_| Vec::new()));
         let own = HashSet::<_>::from_iter(self.files.iter().map(|it| &it.subject));
-        let mut subjects: Vec<String> = registry.get("/subjects").await?;
+        let mut subjects = registry
+            .get::<Vec<String>>("/subjects")
+            .await
+            .unwrap_or_else(|error| {
+                warnings.push(format!(
+                    "The files were compared only with their own subjects: {error}"
+                ));
+                Vec::new()
+            });
         subjects.retain(|it| !own.contains(it));
         if subjects.is_empty() {
-            return Ok(holders);
+            return holders;
         }
         // This only saves calls. A registry may lack the route, or cut the list off.
         let listed = registry.get::<Vec<Listed>>("/schemas?latestOnly=true");
@@ -40,32 +141,30 @@ impl SchemaFiles {
             let latest = match listed.remove(&subject) {
                 Some(latest) => latest,
                 None => match registry.get(&target).await {
-                    Err(error) if error.is(Code::NoSubject) => continue,
-                    latest => latest?,
+                    Ok(latest) => latest,
+                    Err(error) => {
+                        warnings.push(format!("Cannot tell which type {subject} holds: {error}"));
+                        continue;
+                    }
                 },
             };
-            for index in self.closest_to(&latest) {
-                holders[index].push(subject.clone());
+            let Ok(format) = latest.schema_type.parse::<Format>() else {
+                continue;
+            };
+            let names = Names::of(format, &latest.schema).unwrap_or_default();
+            for (file, holders) in self.files.iter().zip(&mut holders) {
+                if file.format == format
+                    && let Some((relation, type_name)) = file.names.relation(&names, format)
+                {
+                    let subject = subject.clone();
+                    holders.push(Holder {
+                        subject,
+                        relation,
+                        type_name,
+                    });
+                }
             }
         }
-        Ok(holders)
-    }
-
-    /// The indexes of the files that have the most types in common with `stored`. Protobuf files without a package
-    /// often share a message such as `Header`.
-    fn closest_to(&self, stored: &Stored) -> Vec<usize> {
-        let format = stored.schema_type.parse::<Format>().ok();
-        let names = format.and_then(|it| Names::of(it, &stored.schema).ok());
-        let in_common = |file: &SchemaFile| match &names {
-            Some(names) if format == Some(file.format) => {
-                file.names.types_in_common(names, file.format)
-            }
-            _ => 0,
-        };
-        let counts = Vec::from_iter(self.files.iter().map(in_common));
-        let most = counts.iter().max().filter(|it| **it > 0);
-        (0..counts.len())
-            .filter(|index| Some(&counts[*index]) == most)
-            .collect()
+        holders
     }
 }

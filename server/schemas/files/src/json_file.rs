@@ -2,18 +2,16 @@
 
 use highwater_subjects::Reference;
 use serde::Deserialize;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::error::Cause;
 
 const TYPES: [&str; 7] = [
     "array", "boolean", "integer", "null", "number", "object", "string",
 ];
-/// The keywords of JSON Schema that allow every value.
-const ANNOTATIONS: &str =
-    "$comment $id $schema default deprecated description examples id readOnly title writeOnly";
-/// The other keywords, apart from those that begin with `min` or `max`.
-const CONSTRAINTS: &str = "additionalItems additionalProperties const contains dependencies dependentRequired \
+/// The keywords of JSON Schema that are not typical of it, apart from those that begin with `min` or `max`.
+const KEYWORDS: &str = "$comment $id $schema default deprecated description examples id readOnly title writeOnly \
+    additionalItems additionalProperties const contains dependencies dependentRequired \
     dependentSchemas else exclusiveMaximum exclusiveMinimum format if items multipleOf not pattern patternProperties \
     prefixItems properties propertyNames required then type unevaluatedItems unevaluatedProperties uniqueItems";
 
@@ -24,6 +22,8 @@ pub(crate) struct Export {
     pub(crate) schema: String,
     pub(crate) schema_type: Option<String>,
     pub(crate) subject: Option<String>,
+    id: Option<Value>,
+    guid: Option<Value>,
     pub(crate) version: Option<i32>,
     pub(crate) references: Option<Vec<Reference>>,
     pub(crate) metadata: Option<Value>,
@@ -31,10 +31,21 @@ pub(crate) struct Export {
 }
 
 impl Export {
+    /// Whether a registry has stored it, unlike the body of a request.
+    pub(crate) fn is_stored(&self) -> bool {
+        self.subject.is_some() || self.id.is_some() || self.guid.is_some()
+    }
+
     /// `None` if `text` is something else.
     pub(crate) fn parse(text: &str) -> Result<Option<Self>, Cause> {
+        // Data has the key too, as in `{"schema": "public"}`. Only Avro, whose text is JSON, needs no type.
         let is_export = |it: &Value| {
-            it["schema"].is_string() && it.get("type").is_none() && it.get("$schema").is_none()
+            let is_schema = |text: &str| {
+                it["schemaType"].is_string() || text.trim_start().starts_with(['{', '[', '"'])
+            };
+            it["schema"].as_str().is_some_and(is_schema)
+                && it.get("type").is_none()
+                && it.get("$schema").is_none()
         };
         match serde_json::from_str(text) {
             Ok(Value::Array(items)) if items.first().is_some_and(is_export) => {
@@ -52,16 +63,18 @@ impl Export {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Meaning {
     Schema,
-    /// A schema with only annotations, or data with keys such as `id` and `title`.
-    Unconstrained,
+    /// A schema without a `type`, or data with keys such as `items` and `title`.
+    Doubtful,
     Data,
 }
 
 impl Meaning {
     pub(crate) fn of(text: &str) -> Self {
-        // The parser of schemas reports what is malformed.
-        let Ok(members) = serde_json::from_str::<Map<String, Value>>(text) else {
-            return Self::Schema;
+        let members = match serde_json::from_str(text) {
+            Ok(Value::Object(members)) => members,
+            // The parser of schemas reports what is malformed.
+            Ok(Value::Bool(_)) | Err(_) => return Self::Schema,
+            Ok(_) => return Self::Data,
         };
         if members.iter().any(|(key, it)| is_typical(key, it)) {
             return Self::Schema;
@@ -71,11 +84,14 @@ impl Meaning {
             let measure = key.strip_prefix("min").or(key.strip_prefix("max"));
             measure.is_some_and(|it| is_among("imum Length Items Contains Properties", it))
         };
-        let mut others = members.keys().filter(|it| !is_among(ANNOTATIONS, it));
-        if others.clone().next().is_none() {
-            Self::Unconstrained
-        } else if others.all(|key| is_among(CONSTRAINTS, key) || is_bound(key)) {
-            Self::Schema
+        let properties = members.get("properties").and_then(Value::as_object);
+        let has_subschema = properties.is_some_and(|it| it.values().any(Value::is_object));
+        if has_subschema
+            || members
+                .keys()
+                .all(|key| is_among(KEYWORDS, key) || is_bound(key))
+        {
+            Self::Doubtful
         } else {
             Self::Data
         }
@@ -89,7 +105,6 @@ fn is_typical(key: &str, value: &Value) -> bool {
         ("$schema", Value::String(url)) => url.contains("json-schema.org"),
         ("type", Value::Array(names)) => names.iter().any(is_type),
         ("type", name) => is_type(name),
-        ("properties", Value::Object(members)) => members.values().any(Value::is_object),
         ("$ref" | "$dynamicRef", Value::String(_))
         | ("$defs" | "definitions", Value::Object(_))
         | ("allOf" | "anyOf" | "oneOf" | "enum", Value::Array(_)) => true,

@@ -5,6 +5,7 @@
 //! is never fetched. Schemas and records come from clients, and a stack overflow would end the broker. So every
 //! recursion has a depth limit, and everything that can take more than linear time spends from a [`Work`] budget.
 
+mod adapted;
 mod avro;
 mod error;
 mod json;
@@ -15,9 +16,10 @@ mod output;
 mod protobuf;
 mod work;
 
+pub use adapted::Adapted;
 use error::{Cause, Excerpt};
 pub use error::{Error, Limit, Result};
-pub use names::Names;
+pub use names::{Names, Relation};
 use number::Number;
 use output::Output;
 pub use work::Work;
@@ -76,26 +78,6 @@ pub enum Origin {
     /// It is in the topic. Another registry may have accepted it by looser rules, such as an Avro default of the wrong
     /// type, so only what makes it unusable is an error.
     Stored,
-}
-
-/// The JSON of a record, changed for a later version of its schema.
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Adapted {
-    pub json: String,
-    /// The first field that was left out.
-    pub dropped: Option<String>,
-}
-
-impl Adapted {
-    /// `None` if nothing has changed, or if no field is left, which means that the record is of another type.
-    fn new(before: &json::Json, after: &json::Json, dropped: Option<&str>) -> Option<Self> {
-        let is_emptied = after.as_object().is_some_and(|it| it.is_empty());
-        (before != after && !is_emptied).then(|| Self {
-            json: after.to_string(),
-            dropped: dropped.map(|name| Excerpt::from(name).to_string()),
-        })
-    }
 }
 
 /// Applies the rules of `protoc` that a registry lacks to a `.proto` text that [`Schema::parse`] has accepted.

@@ -1,7 +1,5 @@
 //! The names by which schemas refer to each other.
 
-use std::collections::HashSet;
-
 use crate::{Format, Result, avro, json_schema, protobuf};
 
 /// What a schema offers to others and needs from them, which can be read before its references are known.
@@ -20,6 +18,17 @@ pub struct Names {
     pub package: Option<String>,
 }
 
+/// How two schemas are related, going by their names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Relation {
+    /// They are versions of one type, or of one union.
+    Same,
+    /// Unrelated JSON Schemas can have that too.
+    SameTitle,
+    /// One is an Avro type within the other, so they cannot be compared as wholes.
+    Part,
+}
+
 impl Names {
     /// # Errors
     /// When the text is malformed.
@@ -31,16 +40,26 @@ impl Names {
         }
     }
 
-    /// Of how many types both schemas are versions, going by the names. They must have the same `format`.
-    pub fn types_in_common(&self, other: &Self, format: Format) -> usize {
-        match (format, &self.own, &other.own) {
+    /// What this schema has to do with a `stored` one of the same `format`, and the name that shows it.
+    pub fn relation(&self, stored: &Self, format: Format) -> Option<(Relation, String)> {
+        let in_both = |name: &&String| self.defined.contains(name) && stored.defined.contains(name);
+        let (relation, name) = match (format, &self.own, &stored.own) {
+            // Serializers write the first message by default. Files often share others, such as a `Header`.
             (Format::Protobuf, ..) => {
-                let own = HashSet::<_>::from_iter(&self.defined);
-                other.defined.iter().filter(|it| own.contains(it)).count()
+                let firsts = [stored, self].map(|it| it.defined.first());
+                (Relation::Same, firsts.into_iter().flatten().find(in_both)?)
             }
-            (_, Some(own), Some(other)) => (own == other).into(),
-            _ => (self.title.is_some() && self.title == other.title).into(),
-        }
+            (_, Some(own), Some(other)) if own == other => (Relation::Same, own),
+            (Format::Avro, None, None) => (Relation::Same, self.defined.iter().find(in_both)?),
+            (Format::Avro, Some(own), _) => (Relation::Part, Some(own).filter(in_both)?),
+            (Format::Avro, None, Some(other)) => (Relation::Part, Some(other).filter(in_both)?),
+            (_, Some(_), Some(_)) => return None,
+            _ => (
+                Relation::SameTitle,
+                self.title.as_ref().filter(|_| self.title == stored.title)?,
+            ),
+        };
+        Some((relation, name.trim_start_matches('.').to_owned()))
     }
 
     /// Whether every registry and serializer knows the Protobuf file with this import path.

@@ -238,10 +238,6 @@ impl Subjects {
         ids.min_by_key(|id| Some(*id) != preferred)
     }
 
-    pub fn has_id(&self, id: i32) -> bool {
-        self.owner(id).is_some()
-    }
-
     /// Whether a key or value names a version of `subject`.
     pub fn is_named_by(&self, subject: &str, data: &[u8], header: Option<&[u8]>) -> bool {
         let version = frame(data, header).and_then(|(link, _)| self.linked_in(&link, subject));

@@ -32,11 +32,12 @@ pub trait Schemas: Send {
     /// Whether `data` or its header names a version of `subject`.
     fn is_of_subject(&self, subject: &str, data: &[u8], header: Option<&[u8]>) -> bool;
 
+    /// Whether `name` is a guid that no schema has.
     fn is_missing(&self, name: &SchemaName) -> bool;
 
-    /// The JSON of an earlier version as it suits the chosen schema, and the first field that is left out. `None` if
+    /// The JSON of an earlier version as it suits the chosen schema, and what it has lost, in words. `None` if
     /// that does not help.
-    fn adapt(&mut self, choice: &Choice, json: &str) -> Result<Option<(String, Option<String>)>>;
+    fn adapt(&mut self, choice: &Choice, json: &str) -> Result<Option<(String, Vec<String>)>>;
 
     /// Fails if there is no such schema.
     fn check(&mut self, choice: &Choice) -> Result<()>;

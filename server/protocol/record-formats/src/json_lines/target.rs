@@ -1,9 +1,13 @@
 //! The topic that is being filled, and the warnings about records that do not suit it.
 
+use std::collections::HashSet;
+
 use anyhow::{Context as _, Result, anyhow, ensure};
 use highwater_host::clock::now_ms;
 
 use super::{Choice, Entry, Part, SchemaName, Schemas};
+
+const MAX_LOSSES: usize = 1000;
 
 /// What reads the file. The advice in messages names only its options.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,6 +40,8 @@ pub struct Target {
     /// The schemas that override those of the lines.
     pub(super) chosen: [Option<Choice>; 2],
     warned: Vec<Warning>,
+    /// What adapting earlier records has lost so far.
+    losses: HashSet<String>,
     /// The warnings that the caller has yet to take. Each kind comes once.
     pub warnings: Vec<String>,
 }
@@ -48,8 +54,6 @@ pub(super) enum Warning {
     NoSchema(Part),
     ForeignSchema(Part),
     CurrentSchema(Part),
-    /// With whether a field was left out.
-    Adapted(Part, bool),
     LogicalType(Part),
 }
 
@@ -75,6 +79,7 @@ impl Target {
             schemas,
             chosen: [None, None],
             warned: Vec::new(),
+            losses: HashSet::new(),
             warnings: Vec::new(),
         }
     }
@@ -142,9 +147,7 @@ impl Target {
         part: Part,
         choice: &mut Choice,
     ) -> Result<bool> {
-        if matches!(choice.name, SchemaName::Subject(..))
-            || !self.schemas()?.is_missing(&choice.name)
-        {
+        if !self.schemas()?.is_missing(&choice.name) {
             return Ok(false);
         }
         let (name, topic) = (part.name(), &self.topic);
@@ -169,7 +172,8 @@ impl Target {
         Ok(true)
     }
 
-    /// As [`encode`](Self::encode), for JSON that was saved with an earlier version of the chosen schema.
+    /// As [`encode`](Self::encode), for JSON that was saved with an earlier version of the chosen schema. `produce`
+    /// copies real topics, and cannot be undone, so only a starting broker changes such JSON.
     pub(super) fn encode_earlier(
         &mut self,
         entry: &mut Entry,
@@ -180,21 +184,25 @@ impl Target {
         let Err(error) = self.encode(entry, part, choice, json) else {
             return Ok(());
         };
-        let (json, dropped) = self.schemas()?.adapt(choice, json)?.ok_or(error)?;
-        self.encode(entry, part, choice, &json)?;
-        self.warn(
-            Warning::Adapted(part, dropped.is_some()),
-            entry.line,
-            |_| match dropped {
-                Some(field) => {
-                    format!("fields that the schema no longer has are left out, such as `{field}`.")
-                }
-                None => {
-                    "the aliases of the schema's fields and the defaults of its enums are applied."
-                        .to_owned()
-                }
-            },
-        );
+        let failure = |error: anyhow::Error| {
+            anyhow!(
+                "{error}. It was saved with another schema: edit the line, or register that schema too. \
+                 `{}_schema_message` names a Protobuf message that is no longer the first",
+                part.name()
+            )
+        };
+        let adapted = match self.loader {
+            Loader::Produce => None,
+            Loader::Startup { .. } => self.schemas()?.adapt(choice, json)?,
+        };
+        let (json, losses) = adapted.ok_or_else(|| failure(error))?;
+        self.encode(entry, part, choice, &json).map_err(failure)?;
+        for loss in losses {
+            let text = format!("in the {}, {loss}.", part.name());
+            if self.losses.len() < MAX_LOSSES && self.losses.insert(text.clone()) {
+                self.warnings.push(format!("Line {}: {text}", entry.line));
+            }
+        }
         Ok(())
     }
 

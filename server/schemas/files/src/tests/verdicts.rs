@@ -63,7 +63,11 @@ fn a_file_is_checked_against_every_subject_that_holds_its_type() {
             (&*c, &old.replace("Pay", "Other")),
         ]);
         let (lines, warnings) = registry.check(&[(&*own, &new)]);
-        assert_eq!((lines.len(), &*warnings), (2, ""), "{lines:?}");
+        assert_eq!(lines.len(), 2, "{lines:?}");
+        assert!(
+            warnings.contains("compared with a-value, because that holds"),
+            "{warnings}"
+        );
         assert!(
             lines[0].starts_with("incompatible with a-value"),
             "{lines:?}"
@@ -80,7 +84,7 @@ fn a_file_is_checked_against_every_subject_that_holds_its_type() {
             ["valid; there is no subject new-value to compare it with"]
         );
         assert!(
-            warnings.contains("not compared with a-value, b-key"),
+            warnings.contains("incompatible with a-value, which also"),
             "{warnings}"
         );
     }
@@ -157,7 +161,7 @@ fn a_file_that_protoc_refuses_stops_all_files_but_an_export_does_not() {
     assert_eq!(registry.subjects(), "[]");
     InMemory::with(&[(
         "m.json",
-        json!({"schemaType": "PROTOBUF", "schema": text}).to_string(),
+        json!({"id": 1, "schemaType": "PROTOBUF", "schema": text}).to_string(),
     )]);
 }
 
@@ -203,6 +207,8 @@ fn exports_are_registered_as_the_schemas_that_they_hold() {
 fn data_is_not_taken_for_a_schema_in_silence() {
     for data in [
         json!({"name": "tea", "price": 3}),
+        json!({"schema": "public", "table": "orders"}),
+        json!([{"a": 1}]),
         json!({"type": "order", "items": [{"sku": 1}], "total": 3}),
         json!({"$schema": "./s.json", "properties": {"a": 1}, "b": 2}),
         json!({"schema": {"type": "struct"}, "payload": {}}),
@@ -223,9 +229,11 @@ fn data_is_not_taken_for_a_schema_in_silence() {
     }
     for (schema, warnings) in [
         (json!({"id": "a", "title": "b"}), 1),
-        (json!({"properties": {"schema": {}}, "javaType": "A"}), 0),
+        (json!({"properties": {"schema": {}}, "javaType": "A"}), 1),
         (json!({"definitions": {}, "version": 1}), 0),
-        (json!({"title": "a", "maxLength": 3, "pattern": "a"}), 0),
+        (json!({"title": "a", "maxLength": 3, "pattern": "a"}), 1),
+        (json!({"items": [{"sku": "a"}]}), 1),
+        (json!({"type": "object", "javaType": "A"}), 0),
     ] {
         let files = read("s.json", &[("s.json", schema.to_string())]).unwrap();
         assert_eq!(files.warnings.len(), warnings, "{schema}");
@@ -283,4 +291,55 @@ fn a_registration_that_fails_midway_says_so() {
             .contains("The files before it are registered"),
         "{error}"
     );
+}
+
+#[test]
+fn a_break_of_another_holder_is_named_even_if_the_files_own_subject_exists() {
+    let file = |name, kind| (name, record("Order", &[kind]));
+    let registry = InMemory::with(&[file("a-value.avsc", "long"), file("b-value.avsc", "string")]);
+    let (_, warnings) = registry.check(&[file("b-value.avsc", "string")]);
+    assert!(warnings.contains("incompatible with a-value"), "{warnings}");
+
+    let item = json!({"type": "record", "name": "Item", "fields": []});
+    let union = |kind| format!("[{}, {item}]", record("U", &[kind]));
+    let registry = InMemory::with(&[
+        ("u-value.avsc", union("int")),
+        ("item.avsc", item.to_string()),
+    ]);
+    assert!(
+        registry.check(&[("u.avsc", union("string"))]).0[0]
+            .starts_with("incompatible with u-value")
+    );
+    let (_, warnings) = registry.check(&[("item.avsc", item.to_string())]);
+    assert!(warnings.contains("not compared with u-value"), "{warnings}");
+}
+
+#[test]
+fn neighbours_and_shared_names_do_not_change_a_verdict() {
+    let (pay, ship) = (
+        "message Pay {} message Header {}",
+        "message Ship {} message Header {}",
+    );
+    let registry = InMemory::with(&[("pay-value.proto", pay), ("ship-value.proto", ship)]);
+    assert_eq!(registry.check(&[("pay.proto", pay)]).0.len(), 1);
+    let (lines, _) = registry.check(&[("a.proto", "message Pay {}"), ("old/a.proto", pay)]);
+    assert!(
+        lines[0].starts_with("incompatible with pay-value"),
+        "{lines:?}"
+    );
+
+    let [a, b] = ["string", "number"].map(|it| json!({"title": "Event", "type": it}).to_string());
+    let registry = InMemory::with(&[("a-value.json", &a), ("b-value.json", &b)]);
+    let (lines, _) = registry.check(&[("a.json", &a), ("b.json", &b)]);
+    assert!(
+        lines.len() == 2 && lines.iter().all(|it| it.starts_with("is already")),
+        "{lines:?}"
+    );
+}
+
+#[test]
+fn the_body_of_a_request_gets_the_rules_of_protoc() {
+    let body = json!({"schemaType": "PROTOBUF", "schema": "enum E { A = 1; B = 1; }"});
+    let files = read("", &[("m.json", body.to_string())]).unwrap();
+    now(files.check(&InMemory::default(), Options::default())).unwrap_err();
 }

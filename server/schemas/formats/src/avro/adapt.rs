@@ -2,18 +2,20 @@
 
 use super::encode::MAX_JSON_DEPTH;
 use super::{Id, Kind, Schema, unions};
-use crate::json::{Json, Object};
+use crate::json::{Found, Json, Object};
 use crate::{Adapted, Result};
 
 impl Schema {
     pub(crate) fn adapt(&self, json: &str) -> Result<Option<Adapted>> {
-        let (value, mut dropped) = (Json::parse_nested(json, MAX_JSON_DEPTH)?, None);
-        let adapted = self.adapted(self.root, &value, &mut dropped);
-        Ok(Adapted::new(&value, &adapted, dropped))
+        let (value, mut notes) = (
+            Json::parse_nested(json, MAX_JSON_DEPTH)?,
+            Adapted::default(),
+        );
+        let adapted = self.adapted(self.root, &value, "", &mut notes);
+        Ok(notes.finish(&value, &adapted))
     }
 
-    /// `dropped` gets the name of the first field that is left out.
-    fn adapted<'a>(&self, id: Id, value: &'a Json, dropped: &mut Option<&'a str>) -> Json {
+    fn adapted(&self, id: Id, value: &Json, path: &str, notes: &mut Adapted) -> Json {
         let node = &self.nodes[id];
         let object = |members: Object| Json::Object(members.into());
         match (&node.kind, value) {
@@ -23,7 +25,7 @@ impl Schema {
                     return value.clone();
                 };
                 let branch = branches[likeliest.index];
-                let inner = self.adapted(branch, likeliest.value, dropped);
+                let inner = self.adapted(branch, likeliest.value, path, notes);
                 if std::ptr::eq(likeliest.value, value) {
                     inner
                 } else {
@@ -31,30 +33,47 @@ impl Schema {
                 }
             }
             (Kind::Record { fields, .. }, Json::Object(members)) => {
-                let mut kept = Object::new();
+                let (mut kept, mut unknown) = (Object::new(), Vec::new());
                 for (key, member) in members.iter() {
                     let renamed = || {
                         let mut absent = fields.iter().filter(|it| !members.contains_key(it.0));
                         absent.find(|(_, field)| field.aliases.contains(key))
                     };
                     if let Some((name, field)) = fields.get_key_value(key).or_else(renamed) {
-                        kept.insert(name.clone(), self.adapted(field.id, member, dropped));
+                        let path = format!("{path}.{name}");
+                        kept.insert(name.clone(), self.adapted(field.id, member, &path, notes));
                     } else {
-                        dropped.get_or_insert(key);
+                        unknown.push((key, member));
+                    }
+                }
+                let is_complete = !kept.is_empty() && kept.len() == fields.len();
+                for (key, member) in unknown {
+                    if is_complete {
+                        notes.leave_out(&format!("{path}.{key}"));
+                    } else {
+                        kept.insert(key.clone(), member.clone());
                     }
                 }
                 object(kept)
             }
             (Kind::Array(id), Json::Array(items)) => {
-                let items = items.iter().map(|it| self.adapted(*id, it, dropped));
+                let items = items.iter().map(|it| self.adapted(*id, it, path, notes));
                 Json::Array(items.collect())
             }
             (Kind::Map(id), Json::Object(entries)) => {
-                let entry = |(key, it): (&String, _)| (key.clone(), self.adapted(*id, it, dropped));
+                let entry =
+                    |(key, it): (&String, &Json)| (key.clone(), self.adapted(*id, it, path, notes));
                 object(entries.iter().map(entry).collect())
             }
             (Kind::Enum(symbols), Json::String(symbol)) if !symbols.contains(symbol) => {
-                node.properties.get("default").unwrap_or(value).clone()
+                let Some(default) = node.properties.get("default") else {
+                    return value.clone();
+                };
+                notes.lose(
+                    path,
+                    &format!("gets {default} in place of {}", Found::from(value)),
+                );
+                default.clone()
             }
             _ => value.clone(),
         }

@@ -88,7 +88,7 @@ impl Error {
             Some(Logical::BigDecimal) => "big-decimal".to_owned(),
             Some(Logical::Uuid) => "uuid".to_owned(),
             Some(Logical::Plain) | None => match Time::of(node) {
-                Some(time) => format!("{node}, which as {time}"),
+                Some(time) => time.to_string(),
                 None => node.to_string(),
             },
         };

@@ -70,14 +70,23 @@ impl<'a> Time<'a> {
 impl Display for Time<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let time = format!("14:30:00.{}", "0".repeat(self.places as usize));
-        let example = match self.form {
-            Form::Date => "2025-01-31".to_owned(),
-            Form::TimeOfDay => time,
-            Form::Timestamp => format!("2025-01-31T{time}Z"),
-            Form::LocalTimestamp => format!("2025-01-31T{time}"),
+        let (name, places) = (self.name, self.places);
+        let (offset, example) = match self.form {
+            Form::Date => {
+                return write!(
+                    f,
+                    "date, which takes an integer, or text such as \"2025-01-31\""
+                );
+            }
+            Form::TimeOfDay => ("no", time),
+            Form::Timestamp => ("an", format!("2025-01-31T{time}Z")),
+            Form::LocalTimestamp => ("no", format!("2025-01-31T{time}")),
         };
-        let name = self.name;
-        write!(f, "{name} takes an integer, or text such as \"{example}\"")
+        write!(
+            f,
+            "{name}, which takes an integer, or text with {offset} offset and at most {places} decimal places, such \
+             as \"{example}\""
+        )
     }
 }
 

@@ -108,17 +108,10 @@ impl Report {
     const MAX_CHARS: usize = 300;
 
     pub(super) fn of(error: &dyn std::error::Error) -> Self {
-        Self::cut(&error.to_string())
+        Self(error.to_string().chars().take(Self::MAX_CHARS).collect())
     }
 
-    pub(super) fn with_source(error: &dyn std::error::Error) -> Self {
-        match error.source() {
-            Some(source) => Self::cut(&format!("{error}: {source}")),
-            None => Self::of(error),
-        }
-    }
-
-    fn cut(text: &str) -> Self {
-        Self(text.chars().take(Self::MAX_CHARS).collect())
+    pub(super) fn add(&mut self, advice: &str) {
+        self.0.push_str(advice);
     }
 }

@@ -61,14 +61,11 @@ impl Files {
     fn report(&self, outcome: &Outcome<'_>, out: &mut dyn Write) -> io::Result<()> {
         writeln!(Printable(out), "{outcome}")?;
         out.flush()?;
-        let is_new = matches!(
-            outcome.verdict,
-            Verdict::NewSubject | Verdict::Registered { version: 1, .. }
-        );
+        let is_new = matches!(outcome.verdict, Verdict::Registered { version: 1, .. });
         let file = outcome.file;
         if is_new && self.subject.is_none() && !file.is_of_topic() && self.paths == [&*file.path] {
             warn(&format!(
-                "The subject {} belongs to no topic. For a topic's schema, add --subject TOPIC-value; for an \
+                "The subject {} belongs to no topic. For a topic's schema, pass TOPIC=FILE; for an \
                  imported file, pass the folder in which its import path begins.",
                 file.subject
             ));

@@ -358,7 +358,7 @@ fn times_are_also_read_from_text_and_never_rounded() {
                 schema.encode(&number.to_string()).unwrap(),
                 "{text}"
             ),
-            None => assert_has(&encoded.expect_err(text), "or text such as"),
+            None => assert_has(&encoded.expect_err(text), "takes an integer, or text"),
         }
     }
     let either = parse("[{'type':'int','logicalType':'date'},'string']");
@@ -377,6 +377,13 @@ fn json_of_an_earlier_version_is_resolved_as_its_data_would_be() {
         adapted.json,
         q("{'list':[{'new':1},{'I':{'new':3}},null],'e':'A'}")
     );
-    assert_eq!(adapted.dropped.as_deref(), Some("x"));
+    let losses = Vec::from_iter(adapted.losses).join("; ");
+    assert_has(&losses, "`list.x` is left out");
+    assert_has(&losses, &q("`e` gets 'A' in place of the string 'B'"));
+    let other = parse(&record(
+        "Login",
+        &[("id", "'int'"), ("ip", "'null','default':null")],
+    ));
+    assert!(other.adapt(&q("{'id':1,'amount':2}")).unwrap().is_none());
     assert!(schema.adapt(&q("{'x':1}")).unwrap().is_none());
 }

@@ -13,11 +13,11 @@ use prost_reflect::{
 use super::UNKNOWN_FIELDS;
 use super::scalars::{self, float, integer};
 use super::well_known::{self, FIELDS, TYPE, WellKnown};
-use crate::Result;
 use crate::json::{Json, Object};
 use crate::protobuf::error::{Error, Expected};
 use crate::protobuf::memory::{self, Memory};
 use crate::protobuf::pool;
+use crate::{Adapted, Result};
 
 /// A message that lies within `depth` others.
 pub(super) fn message(kind: &MessageDescriptor, json: &Json, depth: usize) -> Result<Vec<u8>> {
@@ -111,30 +111,42 @@ fn fields<'a>(
     Ok(Vec::from_iter(by_number.into_values().chain([unknown])).concat())
 }
 
-/// `json` without the fields that `kind` lacks. `dropped` gets the name of the first one.
-pub(super) fn pruned<'a>(
+/// `json` without the fields that were removed from `kind`, which a reserved name shows too.
+pub(super) fn pruned(
     kind: &MessageDescriptor,
-    json: &'a Json,
-    dropped: &mut Option<&'a str>,
+    json: &Json,
+    path: &str,
+    notes: &mut Adapted,
 ) -> Json {
     let members = match json {
         Json::Array(items) => {
-            return Json::Array(items.iter().map(|it| pruned(kind, it, dropped)).collect());
+            return Json::Array(
+                items
+                    .iter()
+                    .map(|it| pruned(kind, it, path, notes))
+                    .collect(),
+            );
         }
         Json::Object(members) if WellKnown::of(kind).is_none() => members,
         _ => return json.clone(),
     };
+    let is_complete =
+        kind.fields().len() > 0 && kind.fields().all(|it| members.contains_key(it.name()));
     let mut kept = Object::new();
     for (key, member) in members.iter() {
-        let slot = if kind.is_map_entry() {
-            Ok(Slot::from(kind.map_entry_value_field()))
+        let (slot, path) = if kind.is_map_entry() {
+            (
+                Ok(Slot::from(kind.map_entry_value_field())),
+                path.to_owned(),
+            )
         } else {
-            Slot::named(kind, key)
+            (Slot::named(kind, key), format!("{path}.{key}"))
         };
+        let is_removed = || is_complete || kind.reserved_names().any(|it| it == key);
         let member = match slot.map(|it| it.kind) {
-            Ok(Kind::Message(inner)) => pruned(&inner, member, dropped),
-            Err(_) if key != UNKNOWN_FIELDS => {
-                dropped.get_or_insert(key);
+            Ok(Kind::Message(inner)) => pruned(&inner, member, &path, notes),
+            Err(_) if key != UNKNOWN_FIELDS && is_removed() => {
+                notes.leave_out(&path);
                 continue;
             }
             _ => member.clone(),

@@ -69,9 +69,14 @@ impl Schema {
     }
 
     pub(crate) fn adapt(&self, json: &str, name: Option<&str>) -> Result<Option<Adapted>> {
-        let (value, mut dropped) = (Json::parse(json)?, None);
-        let adapted = encode::pruned(&self.message_or_first(name)?, &value, &mut dropped);
-        Ok(Adapted::new(&value, &adapted, dropped))
+        // A record that names no message was of the first one, and another may have been put before that since.
+        let mut others = self.files[0].message_type.iter().skip(1);
+        if name.is_none() && others.any(|it| self.encode(json, Some(it.name())).is_ok()) {
+            return Ok(None);
+        }
+        let (value, mut notes) = (Json::parse(json)?, Adapted::default());
+        let adapted = encode::pruned(&self.message_or_first(name)?, &value, "", &mut notes);
+        Ok(notes.finish(&value, &adapted))
     }
 
     fn message_or_first(&self, name: Option<&str>) -> Result<MessageDescriptor> {

@@ -1,7 +1,8 @@
 //! What `protoc` demands of a file beyond its syntax. The registry's API demands less, as Confluent's does.
 //!
 //! prost-reflect resolves the names, and checks numbers and options. [`rules`] has the rest. prost-reflect gets every
-//! file as proto2 and with unique JSON names, because its own rules for those are stricter than `protoc`'s.
+//! file as proto2 and with unique JSON names, because its own rules for those are stricter than `protoc`'s. For the
+//! same reason it does not read the values in braces of options, which no record depends on.
 
 mod rules;
 
@@ -20,7 +21,14 @@ pub(crate) use rules::Mistake;
 pub(crate) fn check(text: &str, imports: &[Import<'_>]) -> Result<()> {
     let own = parse(OWN_FILE, text)?;
     // A copy of a built-in file would collide with it.
-    if own.package() == "google.protobuf" {
+    let is_copy = |other: &File| {
+        let is_in_own =
+            |it: &model::Message| own.message_type.iter().any(|own| own.name == it.name);
+        link::is_well_known(other)
+            && other.package == own.package
+            && other.message_type.iter().any(is_in_own)
+    };
+    if BUILT_IN.iter().any(is_copy) {
         return Ok(());
     }
     let files = imports.iter().map(|(name, text)| parse(name, text));
@@ -58,7 +66,10 @@ pub(crate) fn check(text: &str, imports: &[Import<'_>]) -> Result<()> {
 fn add(pool: &mut DescriptorPool, file: File) -> Result<()> {
     let name = file.name().to_owned();
     pool.add_file_descriptor_proto(file).map_err(|error| {
-        let cause = Report::with_source(&error);
+        let mut cause = Report::of(&error);
+        if cause.to_string().starts_with("name 'confluent.") {
+            cause.add(". Confluent's options need `import \"confluent/meta.proto\";`, and its types their own imports");
+        }
         let error = crate::Error::from(match error.line() {
             Some(line) => Error::Syntax {
                 line: line + 1,
@@ -74,21 +85,15 @@ fn add(pool: &mut DescriptorPool, file: File) -> Result<()> {
     })
 }
 
-/// Parses a file with two spellings in options replaced, which prost-reflect does not know: `inf` or `nan` as the whole
-/// value, and a list of messages without a colon before it.
+/// prost-reflect does not take the words `inf` and `nan` for the value of an option, so they become a number.
 fn parse(name: &str, mut text: &str) -> Result<File> {
     let (mut rewritten, mut previous) = (String::new(), ["", ""]);
     while let Some(token) = next_token(&mut text) {
         rewritten += match (previous, token) {
             ([option, "="], "inf" | "nan") if option != "default" => "0.0",
-            ([_, before], "[")
-                if before != ":" && text.trim_start().starts_with(['{', '<', ']']) =>
-            {
-                ":["
-            }
             _ => token,
         };
-        if !token.trim().is_empty() {
+        if !token.trim().is_empty() && !token.starts_with('/') {
             previous = [previous[1], token];
         }
     }

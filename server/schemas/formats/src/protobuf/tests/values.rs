@@ -182,13 +182,25 @@ fn a_refused_value_is_shown_with_its_json_type() {
 
 #[test]
 fn json_of_an_earlier_version_loses_only_the_removed_fields() {
-    let schema = proto3("message M { int32 a = 1; repeated M list = 2; map<string, M> map = 3; }");
-    let json = r#"{"list":[{"a":1,"x":2}],"map":{"k":{"y":3}},"[unknown_fields]":"IAE="}"#;
+    let inner = "message I { int32 a = 1; }";
+    let schema = proto3(&format!(
+        "message M {{ reserved 'r'; repeated I list = 1; map<string, I> map = 2; int32 new = 3; }} {inner}"
+    ));
+    let json =
+        r#"{"r":1,"list":[{"a":1,"x":2}],"map":{"k":{"a":1,"y":3}},"[unknown_fields]":"IAE="}"#;
     let adapted = schema.adapt(json, None).unwrap().unwrap();
-    let expected = r#"{"list":[{"a":1}],"map":{"k":{}},"[unknown_fields]":"IAE="}"#;
     assert_eq!(
-        (&*adapted.json, adapted.dropped.as_deref()),
-        (expected, Some("x"))
+        adapted.json,
+        r#"{"list":[{"a":1}],"map":{"k":{"a":1}},"[unknown_fields]":"IAE="}"#
     );
-    assert!(schema.adapt(r#"{"x":1}"#, None).unwrap().is_none());
+    let paths = Vec::from_iter(adapted.losses.iter().filter_map(|it| it.split('`').nth(1)));
+    assert_eq!(paths, ["list.x", "map.y", "r"]);
+
+    for later in [
+        "message Renamed { int32 id = 1; int32 cents = 2; }",
+        "message Before { int32 id = 1; } message M { int32 id = 1; int32 total = 2; }",
+    ] {
+        let adapted = proto3(later).adapt(r#"{"id":1,"total":2}"#, None);
+        assert!(adapted.unwrap().is_none(), "{later}");
+    }
 }

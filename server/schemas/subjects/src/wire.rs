@@ -244,10 +244,6 @@ impl Subjects {
         ids.min_by_key(|id| Some(*id) != preferred)
     }
 
-    pub fn has_id(&self, id: i32) -> bool {
-        self.owner(id).is_some()
-    }
-
     /// A version with this id, of the subject `preferred` if that has one.
     #[doc(hidden)]
     pub fn version_with_id(&self, id: i32, preferred: &str) -> Option<&Version> {

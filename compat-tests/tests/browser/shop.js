@@ -50,7 +50,7 @@ async function produced(page, confirms) {
 
 async function firstPage(page) {
   tool('consumer-groups', '--reset-offsets', '--group', 'billing', '--topic', 'orders', '--to-offset', '1', '--execute');
-  await has(page, '#topics a', 'customers', 'framed', 'large', 'orders', 'products', 'tricky', 'wide');
+  await has(page, '#topics a', 'customers', 'framed', 'large', 'orders', 'products', 'retired', 'tricky', 'wide');
   await shows(page, '#groups', 'billingordersEmpty0 members9');
   check(!(await texts(page, 'main'))[0].includes('LEO'), 'the first page has replicas');
   await look(page, 'first', '#topics tr');
@@ -148,7 +148,7 @@ async function sendingAgain(page) {
   for (const [topic, count] of [['tricky', 7], ['framed', 2], ['customers', 1], ['products', 1]]) {
     for (let offset = 0; offset < count; offset++) {
       await again(topic, offset);
-      await shows(page, '#verdict', 'the same bytes');
+      await shows(page, '#comparison', 'the same bytes', 'partition 0');
       if (offset === 4) await look(page, 'again', 'dialog [type=submit]');
       const copy = await produced(page, topic === 'tricky' && offset === 2 && 'Write a tombstone?');
       check(stored(topic, copy) === stored(topic, offset), `${topic} @ ${offset} has changed on its way`);
@@ -169,7 +169,7 @@ async function sendingAgain(page) {
   await press(page, '#add-header');
   await fill(page, '#new-header-0-name', 'retry');
   await fill(page, '#new-header-0', '1');
-  await has(page, '#verdict', '');
+  await shows(page, '#comparison', 'Differs from the original in the value and the headers.');
   check(stored('tricky', await produced(page)) === '3:\xff\0\x80 6:edited retry=1', 'the edited record is another');
 
   await visit(page, {topic: 'orders', partition: 1, start: 'oldest'});
@@ -184,6 +184,61 @@ async function sendingAgain(page) {
   await produced(page);
   await shows(page, '.row:last-child', '1 @ 4', '"customer":"bjorn"', '"cents":9007199254740993');
   check(stored('orders', 4, 1).endsWith(' '), 'a removed header is sent');
+}
+
+async function touchingAndEditing(page) {
+  const write = async (text, headers = []) => {
+    const {offset} = await page.evaluate(record => call('produce', record), {topic: 'wide', key: '/wA=', value: btoa(text), headers});
+    await visit(page, {topic: 'wide', partition: 0, offset});
+    return offset;
+  };
+  for (const text of ['\x01\xff\x02', '\xff'.repeat(200_000)]) {
+    const offset = await write(text, [['a', '/w==']]);
+    await press(page, '.again');
+    for (const id of ['key', 'value', 'header-0']) await choose(page, `#new-${id}-format`, 'text');
+    await shows(page, '#comparison', 'the same bytes');
+    check(stored('wide', await produced(page)) === stored('wide', offset), 'a look at another format changes the bytes');
+  }
+  for (const [text, edited, said] of [['a\r\nb', 'a\r\nb!'], ['a\rb', 'a\rb!'], ['a\r\nb\nc', 'a\nb\nc!', 'all become LF']]) {
+    await write(text);
+    await press(page, '.again');
+    await page.waitForSelector('#new-value');
+    await page.keyboard.type('!');
+    await shows(page, '#comparison', said ?? 'in the value. Goes');
+    check(stored('wide', await produced(page)).endsWith(`:${edited} `), `the line ends of ${JSON.stringify(text)} are others`);
+  }
+
+  await write('v', [['bytes', btoa('\xff'.repeat(199) + '\xfe')], ...Array(55).fill(['json', btoa(JSON.stringify(Array(8000).fill(1)))])]);
+  await press(page, '.part-headers button', 'Show all');
+  await shows(page, '.part-headers', 'ff fe', 'Copy');
+  check(await page.$$eval('main *', all => all.length) < 5000, 'long headers are drawn whole');
+}
+
+async function changedTopics(page) {
+  const create = async value => {
+    await page.evaluate(() => call('create-topic', {name: 'anew'}));
+    tool('get-offsets', '--topic', 'anew');
+    await page.evaluate(value => Promise.all([0, 1].map(() => call('produce', {topic: 'anew', value}))), btoa(value));
+  };
+  await create('old');
+  await visit(page, {topic: 'anew'});
+  await openRecord(page, '0 @ 0');
+  await page.evaluate(async () => call('delete-topic', {name: 'anew', id: (await call('topic', {name: 'anew'})).id}));
+  await create('new');
+  await until(page, 'the new topic', () => document.getElementById('produce').checkVisibility());
+  await press(page, '.open', '0 @ 1');
+  await shows(page, '.record .problem', 'created anew');
+  await press(page, '.again');
+  await submit(page);
+  await shows(page, 'dialog .problem', 'created anew');
+
+  await visit(page, {topic: 'retired', partition: 0, offset: 0});
+  await press(page, '.again');
+  await shows(page, 'dialog', 'version 1 is deleted');
+  await fill(page, '#new-value', '2');
+  await shows(page, '#verdict', 'Fits retired-value');
+  await page.keyboard.press('Escape');
+  page.problems = page.problems.filter(problem => !/status of (404|409|503)/.test(problem));
 }
 
 async function examples(page) {
@@ -225,7 +280,7 @@ async function largeValues(page) {
 
 run(async browser => {
   const page = await open(browser, url, LAPTOP);
-  for (const part of [firstPage, listOfOrders, oddColumns, openRecords, sendingAgain, examples, largeValues]) {
+  for (const part of [firstPage, listOfOrders, oddColumns, openRecords, sendingAgain, touchingAndEditing, changedTopics, examples, largeValues]) {
     await part(page);
     seen(part.name);
   }

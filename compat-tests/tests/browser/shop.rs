@@ -57,6 +57,19 @@ fn records_are_shown_opened_and_sent_again() {
         cluster.create_topic("framed", &[&[1]], &[]);
         write(&mut leader, &produce_request("framed", vec![(0, batch)]));
 
+        for kind in ["int", "long"] {
+            let schema = json!({"schema": json!(kind).to_string()}).to_string();
+            let registered = send(registry, "POST /subjects/retired-value/versions", &schema);
+            assert_eq!(registered.status, 200, "{registered:?}");
+        }
+        cluster.create_topic("retired", &[&[1]], &[]);
+        let schema = json!({"subject": "retired-value", "version": 1});
+        let record = json!({"topic": "retired", "value": "MQ==", "value_schema": schema});
+        eventually(Cluster::PATIENCE, "a record of version 1", || {
+            call(console, "produce", &record)["offset"].as_i64()
+        });
+        send(registry, "DELETE /subjects/retired-value/versions/1", "");
+
         let (url, binary) = (
             format!("http://127.0.0.1:{console}/"),
             highwater::binary().unwrap(),

@@ -202,7 +202,7 @@ committed offsets for which
     both    compat-tests/tests/cluster/metrics/values.rs::series_are_bounded_whatever_clients_name
 kinds of client software
     both    compat-tests/tests/cluster/metrics/values.rs::series_are_bounded_whatever_clients_name
-open overview pages
+open Cluster pages
     both    server/node/web/src/server/tests.rs::only_so_many_watch_and_a_place_is_free_when_one_goes
 concurrent console requests
     refused server/tests/limits/http.rs::a_third_call_that_reads_records_waits_and_gives_up

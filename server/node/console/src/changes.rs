@@ -23,7 +23,7 @@ use crate::caller::Caller;
 use crate::failure::{Failure, Result, check, only};
 use crate::groups::{self, Group};
 use crate::offsets::{self, Position};
-use crate::records::{Encoded, NewRecord};
+use crate::records::{Encoded, NewRecord, same_topic};
 use crate::schemas::is_protected;
 
 /// What a broker is given for a change; less than the console waits, so that the broker's own error is shown.
@@ -40,6 +40,7 @@ pub(crate) async fn produce(caller: &Caller<'_>, record: NewRecord) -> Result {
     caller.permit(ApiKey::Produce, Resource::Topic(topic))?;
     let partitions = caller.topic(topic)?.partitions.len();
     check_not_protected(caller, topic)?;
+    same_topic(caller, topic, record.topic_id.as_deref())?;
     let Encoded {
         fields: [key, value],
         headers,

@@ -94,8 +94,8 @@ pub trait Schemas: Send + Sync {
     ) -> std::result::Result<(Vec<u8>, Option<String>), String>;
     /// Made-up JSON for `encode`, if there is any of a reasonable size.
     fn example(&self, schema: &ChosenSchema) -> std::result::Result<Option<String>, String>;
-    /// A subject that has this schema, `preferred` if that is one, and the version's number there.
-    fn version_with_id(&self, id: i32, preferred: &str) -> Option<(String, i32)>;
+    /// A subject that has this schema, `preferred` if that is one, as `{subject, version, is_deleted}`.
+    fn version_with_id(&self, id: i32, preferred: &str) -> Option<Value>;
 }
 
 /// Updates the registry's cache, or returns a warning.

@@ -110,10 +110,12 @@ impl Schemas for Shown {
         self.encoder(schema)?.example().map_err(|it| it.to_string())
     }
 
-    fn version_with_id(&self, id: i32, preferred: &str) -> Option<(String, i32)> {
+    fn version_with_id(&self, id: i32, preferred: &str) -> Option<Value> {
         let subjects = self.cached();
         let version = subjects.version_with_id(id, preferred)?;
-        Some((version.subject.to_string(), version.number))
+        Some(
+            json!({"subject": &*version.subject, "version": version.number, "is_deleted": version.is_deleted}),
+        )
     }
 }
 

@@ -24,6 +24,8 @@ pub(crate) const SECONDS: i64 = 1_735_732_800;
 /// Limits the size of an example and the time for it. `T` identifies a type of the schema.
 pub(crate) struct Room<T> {
     used: usize,
+    /// Lower within an optional value, so that giving up on one leaves room for what is required.
+    limit: usize,
     enclosing: Vec<T>,
 }
 
@@ -31,14 +33,15 @@ impl<T: PartialEq> Room<T> {
     pub(crate) fn new() -> Self {
         Self {
             used: 0,
+            limit: MAX_BYTES,
             enclosing: Vec::new(),
         }
     }
 
-    /// Counts a value or a name with so many bytes of text. Attempts that fail stay counted.
+    /// Counts a value or a name with so many bytes of text. What a failed attempt has made stays counted.
     pub(crate) fn take(&mut self, bytes: usize) -> Option<()> {
-        self.used = self.used.saturating_add(bytes).saturating_add(VALUE_BYTES);
-        (self.used <= MAX_BYTES).then_some(())
+        let used = self.used.saturating_add(bytes).saturating_add(VALUE_BYTES);
+        (used <= self.limit).then(|| self.used = used)
     }
 
     /// Makes a value of the type `kind`, unless it would lie inside another of that type.
@@ -62,11 +65,13 @@ impl<T: PartialEq> Room<T> {
         &mut self,
         make: impl FnOnce(&mut Self) -> Option<Json>,
     ) -> Option<Json> {
-        if self.used < FULL_BYTES {
-            make(self)
-        } else {
-            None
+        if self.used >= FULL_BYTES {
+            return None;
         }
+        let limit = std::mem::replace(&mut self.limit, MAX_BYTES / 2);
+        let value = make(self);
+        self.limit = limit;
+        value
     }
 
     pub(crate) fn string(&mut self, text: &str) -> Option<Json> {
@@ -148,9 +153,58 @@ mod tests {
             "definitions": {"base": {"properties": {"kind": {"const": 7}}}}}"##;
         let expected = concat!(
             r#"{"count":12,"rate":0.5,"code":"textte","at":"2025-01-01T12:00:00Z","pair":["a","a"],"way":true,"#,
-            r#""any":null,"kind":7}"#
+            r#""kind":7,"any":"text"}"#
         );
         assert_eq!(example(Format::Json, schema, None).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_json_example_fits_all_the_subschemas_of_a_value() {
+        for (schema, expected) in [
+            (
+                r#"{"allOf": [{"enum": ["a", "b"]}, {"type": "string"}, {"enum": ["b"]}]}"#,
+                r#""b""#,
+            ),
+            (
+                r##"{"allOf": [{"$ref": "#/definitions/n"}], "minimum": 10, "definitions": {"n": {"type": "integer"}}}"##,
+                "10",
+            ),
+            (
+                r#"{"type": "number", "multipleOf": 0.1, "minimum": 2.3}"#,
+                "2.3",
+            ),
+            (
+                r#"{"type": "integer", "anyOf": [{"type": "string"}, {"maximum": -3}]}"#,
+                "-3",
+            ),
+            (
+                r#"{"minItems": 2, "uniqueItems": true, "items": {"type": "integer"}}"#,
+                "[1,2]",
+            ),
+            (
+                r#"{"minItems": 2, "uniqueItems": true, "items": {"required": ["a"]}}"#,
+                r#"[{"a":"text"},{"a":"1text"}]"#,
+            ),
+            (
+                r#"{"required": ["a"], "additionalProperties": {"type": "boolean"}}"#,
+                r#"{"a":true}"#,
+            ),
+        ] {
+            assert_eq!(example(Format::Json, schema, None).unwrap(), expected);
+        }
+    }
+
+    #[test]
+    fn an_optional_value_that_is_too_large_leaves_room_for_the_rest() {
+        let schema = r#"{"type": "record", "name": "R", "fields": [
+            {"name": "a", "type": ["null", {"type": "fixed", "name": "F", "size": 300000}]}, {"name": "b", "type": "int"}]}"#;
+        assert_eq!(
+            example(Format::Avro, schema, None).unwrap(),
+            r#"{"a":null,"b":1}"#
+        );
+        let schema =
+            r#"{"required": ["b"], "properties": {"a": {"minItems": 100000}, "b": {"const": 1}}}"#;
+        assert_eq!(example(Format::Json, schema, None).unwrap(), r#"{"b":1}"#);
     }
 
     #[test]

@@ -11,6 +11,7 @@ use highwater_record_formats::json_lines;
 use highwater_record_formats::search::{Matches, Searcher, is_whole_match};
 use highwater_storage::record_batch::{Field, FieldKind, Keep, KeptRecord, Record};
 use parking_lot::Mutex;
+use serde_json::Value;
 
 use crate::caller::Caller;
 use crate::schemas::{self, Decode, Decoded, KEY_HEADER, NamedSchema, Schemas, VALUE_HEADER};
@@ -108,7 +109,7 @@ impl Decoding {
     }
 
     /// The subject and version by which to call a schema of a key (`index` 0) or a value: the topic's own, if it can be.
-    pub(super) fn version_with_id(&self, id: i32, index: usize) -> Option<(String, i32)> {
+    pub(super) fn version_with_id(&self, id: i32, index: usize) -> Option<Value> {
         let preferred = self.subjects[index].as_deref().unwrap_or_default();
         self.schemas.version_with_id(id, preferred)
     }

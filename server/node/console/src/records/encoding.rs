@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use highwater_host::task;
+use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -17,6 +18,8 @@ use crate::schemas::{self, ChosenSchema, FIELDS, Schemas};
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewRecord {
     pub(crate) topic: String,
+    /// For a record that is sent again: the topic that it was read from.
+    pub(crate) topic_id: Option<String>,
     /// By default that of the key, as Java's producer chooses it, or without a key any.
     pub(crate) partition: Option<i32>,
     key: Option<String>,
@@ -65,12 +68,16 @@ impl NewRecord {
     }
 }
 
-/// The `problem` that would keep a record from being written, or its `warnings`. Nothing is written.
+/// The `problem` that keeps a key or value from being encoded, or else the `warnings` about their schemas. Whether the
+/// topic would take the record is not checked.
 pub(crate) async fn check_record(caller: &Caller<'_>, record: NewRecord) -> Result {
-    Ok(match record.encode(caller).await {
-        Ok(encoded) => json!({"warnings": encoded.warnings}),
-        Err(failure) => json!({"problem": failure.text}),
-    })
+    match record.encode(caller).await {
+        Ok(encoded) => Ok(json!({"warnings": encoded.warnings})),
+        Err(failure) if failure.status == StatusCode::BAD_REQUEST => {
+            Ok(json!({"problem": failure.text}))
+        }
+        Err(failure) => Err(failure),
+    }
 }
 
 /// Made-up `json` for a schema.

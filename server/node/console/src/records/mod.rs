@@ -89,12 +89,7 @@ impl Wanted {
     /// The topic's id, if the caller may read the topic and it is still the same one.
     fn permit(&self, caller: &Caller<'_>) -> Result<String> {
         caller.permit(ApiKey::Fetch, Resource::Topic(&self.topic))?;
-        let topic_id = caller.topic(&self.topic)?.id.to_string();
-        if self.topic_id.as_ref().is_some_and(|it| *it != topic_id) {
-            let text = "The topic has been deleted and created anew since these records were read.";
-            return Err(Failure::new(StatusCode::CONFLICT, text));
-        }
-        Ok(topic_id)
+        same_topic(caller, &self.topic, self.topic_id.as_deref())
     }
 
     fn search(&self) -> Result<Option<Arc<Search>>> {
@@ -102,6 +97,16 @@ impl Wanted {
         let needle = needle.filter(|needle| !needle.is_empty());
         Ok(needle.map(|needle| Arc::new(Search::new(&needle, self.ignore_case, self.search_in))))
     }
+}
+
+/// The topic's id, unless it is another than the one that a page has `known`.
+pub(crate) fn same_topic(caller: &Caller<'_>, topic: &str, known: Option<&str>) -> Result<String> {
+    let topic_id = caller.topic(topic)?.id.to_string();
+    if known.is_some_and(|it| it != topic_id) {
+        let text = "The topic has been deleted and created anew since these records were read.";
+        return Err(Failure::new(StatusCode::CONFLICT, text));
+    }
+    Ok(topic_id)
 }
 
 /// Up to [`PAGE`] records, the cursors for the next call, how many offsets were `passed` and are `left`, and the
@@ -190,6 +195,8 @@ pub(crate) struct Address {
     topic: String,
     partition: i32,
     offset: i64,
+    /// The topic that the page has listed the record in.
+    topic_id: Option<String>,
     /// For a download: the key in place of the value.
     #[serde(default)]
     key: bool,
@@ -198,13 +205,15 @@ pub(crate) struct Address {
 /// One record, as far as a page can show it.
 pub(crate) async fn record(caller: &Caller<'_>, address: Address) -> Result {
     let topic = address.topic.clone();
-    one(
+    let mut row = one(
         caller,
         &address,
         Detail::Whole.keep(&topic),
         move |entry, decoding| view::row(&topic, address.partition, entry, Detail::Whole, decoding),
     )
-    .await
+    .await?;
+    row["topic_id"] = same_topic(caller, &address.topic, None)?.into();
+    Ok(row)
 }
 
 /// A record's whole key or value. The record is read twice: for the size, and again once there is room for it.
@@ -244,6 +253,7 @@ async fn one<T: Send + 'static>(
     take: impl Fn(&Entry, Option<&Decoding>) -> T + Send + 'static,
 ) -> Result<T> {
     caller.permit(ApiKey::Fetch, Resource::Topic(&address.topic))?;
+    same_topic(caller, &address.topic, address.topic_id.as_deref())?;
     let missing = || {
         Failure::missing(format!(
             "record at offset {} of {}-{}",

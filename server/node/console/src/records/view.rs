@@ -82,11 +82,10 @@ pub(super) fn row(
         match &entry.outcomes[index] {
             Some(Outcome::Json(schema, json)) => {
                 row[name]["schema_id"] = json!(schema.id);
-                if let Some((subject, version)) =
-                    decoding.and_then(|it| it.version_with_id(schema.id, index))
+                if let Some(version) = decoding.and_then(|it| it.version_with_id(schema.id, index))
                 {
-                    row[name]["schema"] =
-                        json!({"subject": subject, "version": version, "message": schema.message});
+                    row[name]["schema"] = version;
+                    row[name]["schema"]["message"] = json!(schema.message);
                 }
                 row[name]["decoded"] = field(&json.start, json.size, max_bytes);
             }

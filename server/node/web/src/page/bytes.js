@@ -158,5 +158,5 @@ function bytesView(given, format, {isWhole = false, found = [], namesSchema = tr
     isWhole && unexpected && h('p', {class: 'reason small quiet'}, 'Consumers that expect a schema of ', link({subject: given.expected_subject}, given.expected_subject), ' cannot read this.'),
     reason && h('p', {class: 'reason small quiet'}, isPlain ? 'Not decoded with a schema: ' : 'Not decoded: ', named(reason)));
   if (all.length === shown.size) element.wholeText = () => isHex ? hex(all) : isTree ? indented(text) : content;
-  return element;
+  return Object.assign(element, {isCut});
 }

@@ -67,9 +67,8 @@ function cellView(cell) {
 }
 
 /** The whole JSON of a listed record's value, as far as the console reads one. */
-async function wholeJson(topic, {partition, offset, timestamp}, signal) {
-  const whole = await call('record', {topic, partition, offset}, signal);
-  if (whole.timestamp !== timestamp) throw new Error('The topic now has another record at this offset.');
+async function wholeJson(topic, {partition, offset, topic_id}, signal) {
+  const whole = await call('record', {topic, topic_id, partition, offset}, signal);
   return jsonOf(whole.value);
 }
 

@@ -66,15 +66,27 @@ async function produce(topic, earlier) {
 
   const read = () => {
     const [[keyBytes, key_schema], [valueBytes, value_schema]] = [key.read(), value.read()];
-    return {topic, partition: numberIn(partition), key: keyBytes, key_schema, value: valueBytes, value_schema, headers: headers.read()};
+    return {topic, topic_id: earlier?.topic_id, partition: numberIn(partition), key: keyBytes, key_schema, value: valueBytes, value_schema, headers: headers.read()};
+  };
+  const comparison = h('p', {id: 'comparison', role: 'status'});
+  const compare = () => {
+    const parts = Object.entries({key, value, headers});
+    const names = test => parts.filter(([, part]) => test(part)).map(([name]) => `the ${name}`).join(' and ');
+    const [changed, mixed] = [names(part => !part.isUnchanged()), names(part => part.losesLineEnds())];
+    comparison.className = `small ${changed ? 'warn' : 'info'}`;
+    say(comparison, [
+      changed ? `Differs from the original in ${changed}.` : 'Has the same bytes as the original.',
+      mixed && `The mixed line ends in ${mixed} all become LF; edit as Hex to keep them.`,
+      partition.value === '' ? 'The key chooses the partition.' : `Goes to partition ${partition.value}.`,
+    ].filter(Boolean).join(' '));
   };
   let edits = 0;
   const check = async () => {
     const edit = ++edits;
     // Another key belongs to another partition.
     if (earlier && !isPartitionChosen) partition.value = key.isUnchanged() ? earlier.partition : '';
-    if (earlier && [key, value, headers].every(each => each.isUnchanged())) return tell('info', 'The key, the headers and the value are the same bytes as in the original.');
-    if (verdict.matches('.info, .good')) tell('', '');
+    if (earlier) compare();
+    if (verdict.matches('.good')) tell('', '');
     await pause(CHECK_MS);
     if (edit !== edits || !content.isConnected) return;
     try {
@@ -84,7 +96,7 @@ async function produce(topic, earlier) {
       const {problem, warnings} = await call('check-record', record);
       if (edit === edits) tell(problem ? 'bad' : warnings.length ? 'warn' : 'good', problem ?? (warnings.join(' ') || `✓ Fits ${schemas.join(' and ')}`));
     } catch (error) {
-      if (edit === edits) tell('bad', error.message);
+      if (edit === edits) tell('warn', `Not checked. ${error.message}`);
     }
   };
   const content = h('div', {class: 'produce', oninput: check, onchange: event => event.target.matches('select') && check()},
@@ -94,6 +106,6 @@ async function produce(topic, earlier) {
   if (!verdict.textContent) check();
   let written = null;
   const write = async () => Boolean(written = await writeRecord(read()));
-  await dialog(earlier ? `Send ${earlier.partition} @ ${earlier.offset} again` : 'Produce a record', content, 'Produce', write, false, verdict);
+  await dialog(earlier ? `Send ${earlier.partition} @ ${earlier.offset} to ${topic} again` : `Produce a record to ${topic}`, content, 'Produce', write, false, [comparison, verdict]);
   return written;
 }

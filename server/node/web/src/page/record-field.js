@@ -23,24 +23,27 @@ function bytesField(id, label, given, {rows = 1, first = 'text', schema, nullTex
   const text = h('textarea', {id, rows, spellcheck: 'false', 'aria-label': label});
   const format = select(`${id}-format`, formats, first);
   const state = () => JSON.stringify([format.value, text.value, format.value === 'schema' && schema.chosen()]);
-  let unchanged, shownText;
+  const earlierText = given && spelling(given, 'text');
+  const lineEnds = new Set(earlierText?.match(/\r\n|\r|\n/g));
+  let unchanged, shownText, whyNotShown;
+  /** Bytes that have no text in the format, or too much, leave the text area empty. */
   const showGiven = () => {
     const spelled = spelling(given, format.value);
-    if (spelled === null) return false;
-    const isLarge = Math.max(given?.size, spelled.length / 3) > MAX_EDITED_BYTES;
-    text.value = isLarge ? '' : spelled;
+    whyNotShown = spelled === null ? 'not in this format' : Math.max(given?.size, spelled.length / 3) > MAX_EDITED_BYTES && 'too large to edit';
+    text.value = whyNotShown ? '' : spelled;
     [unchanged, shownText] = [state(), text.value];
-    return true;
   };
   const offerFields = () => {
     schema?.offer(format.value === 'schema');
     text.disabled = format.value === 'null' && text.value !== '';
     text.placeholder = format.value === 'null' ? 'null'
-      : given?.size && state() === unchanged ? `${sizeText(given.size)}, too large to edit. It is sent as it is, unless you type here.` : 'empty';
+      : whyNotShown && state() === unchanged ? `${sizeText(given.size)}, ${whyNotShown}. It is sent as it is, unless you type here.` : 'empty';
   };
   format.ariaLabel = `Format: ${label}`;
   format.addEventListener('change', () => {
-    if (text.value === shownText) showGiven();
+    // Choosing a schema for plain JSON asks to have it encoded.
+    const isToEncode = format.value === 'schema' && !given?.schema && text.value !== '' && isJson(earlierText ?? '');
+    if (given && text.value === shownText && format.value !== 'null' && !isToEncode) showGiven();
     offerFields();
   });
   text.addEventListener('input', () => {
@@ -48,24 +51,31 @@ function bytesField(id, label, given, {rows = 1, first = 'text', schema, nullTex
     else if (!text.value && emptyIsNull) format.value = 'null';
     offerFields();
   });
-  if (given !== undefined) formats.some(([name]) => (format.value = name) && showGiven());
+  if (given !== undefined) {
+    [format.value] = formats.find(([name]) => spelling(given, name) !== null);
+    showGiven();
+  }
   offerFields();
   const isUnchanged = () => state() === unchanged;
   const read = () => {
     if (format.value === 'null') return [null, null];
     if (isUnchanged()) return [given.base64, null];
-    return [toBase64(format.value === 'hex' ? fromHex(text.value, label) : utf8(text.value)), format.value === 'schema' ? schema.chosen() : null];
+    // A text area turns every line end into LF.
+    const typed = lineEnds.size === 1 ? text.value.replaceAll('\n', ...lineEnds) : text.value;
+    return [toBase64(format.value === 'hex' ? fromHex(typed, label) : utf8(typed)), format.value === 'schema' ? schema.chosen() : null];
   };
-  return {text, format, isUnchanged, read};
+  const losesLineEnds = () => lineEnds.size > 1 && format.value === 'text' && !isUnchanged();
+  return {text, format, isUnchanged, losesLineEnds, read};
 }
 
 /** Fields that choose the schema of the `part` "key" or "value". `own` is the topic's subject for it, and `given` an earlier record's schema. */
 function schemaFields(part, own, given, onExample) {
   const subject = input(`new-${part}-subject`, {value: given?.subject ?? own?.name, required: true, oninput: () => element.offer(true)});
-  const version = wholeInput(`new-${part}-version`, {min: 1, placeholder: 'latest', value: given?.version});
+  const version = wholeInput(`new-${part}-version`, {min: 1, placeholder: 'latest', value: given?.is_deleted ? null : given?.version});
   const message = input(`new-${part}-message`, {placeholder: 'first', value: given?.message});
   const element = h('div', {class: 'schema-fields', role: 'group', 'aria-label': `Schema of the ${part}`},
-    field('Subject', subject), field('Version', version), field('Protobuf message', message), button(`new-${part}-example`, 'Example', onExample));
+    field('Subject', subject), field('Version', version), field('Protobuf message', message), button(`new-${part}-example`, 'Example', onExample),
+    given?.is_deleted && h('p', {class: 'reason small quiet'}, `The original's version ${given.version} is deleted, so edited JSON needs another.`));
   const hasMessages = () => subject.value.trim() !== own?.name || own.latest?.type === 'PROTOBUF' || Boolean(given?.message);
   element.offer = isOffered => {
     element.hidden = subject.disabled = version.disabled = !isOffered;
@@ -100,6 +110,7 @@ function headerFields(given) {
     };
     const row = h('div', {class: 'header-fields'}, name, value.text, value.format, h('button', {type: 'button', 'aria-label': 'Remove this header', onclick: remove}, '✕'));
     row.isUnchanged = () => name.value === shownName && value.isUnchanged();
+    row.losesLineEnds = value.losesLineEnds;
     row.read = () => [name.value === shownName ? original : name.value, value.read()[0]];
     rows.append(row);
     return name;
@@ -108,6 +119,7 @@ function headerFields(given) {
   given.forEach(header => addRow(header));
   return Object.assign(h('div', {class: 'entry', role: 'group', 'aria-label': 'Headers'}, h('div', {class: 'bar'}, h('b', null, 'Headers'), add), rows), {
     isUnchanged: () => rows.children.length === given.length && [...rows.children].every(row => row.isUnchanged()),
+    losesLineEnds: () => [...rows.children].some(row => row.losesLineEnds()),
     read: () => [...rows.children].map(row => row.read()),
   });
 }

@@ -46,7 +46,7 @@ function recordTable(topic, formats, onOpen, onWritten) {
   const toggle = (record, control) => {
     const address = {topic, partition: record.partition, offset: record.offset};
     if (!opened.delete(record)) {
-      opened.set(record, recordView(address, () => [layout.key.format, layout.value.format], onWritten, link(address, 'Link to this record')));
+      opened.set(record, recordView({...address, topic_id: record.topic_id}, () => [layout.key.format, layout.value.format], onWritten, link(address, 'Link to this record')));
       onOpen();
     }
     control.ariaExpanded = opened.has(record);

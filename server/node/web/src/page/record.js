@@ -26,6 +26,22 @@ function copyButton(what, text, problem) {
   return h('button', {type: 'button', class: 'copy', onclick: copy, onblur: () => say(label, 'Copy')}, label, h('span', {class: 'hidden'}, ` the ${what}`));
 }
 
+/** How much Base64 of a header's name or value is drawn at first. A record can have megabytes of headers. */
+const HEADER_PREVIEW = 128;
+
+/** The name or the value of a header, with a button for the rest of a long one. */
+function headerView(given, format, problem) {
+  const preview = bytesView(given && {...given, base64: given.base64.slice(0, HEADER_PREVIEW)}, format);
+  if (!preview.isCut) return preview;
+  const showAll = () => {
+    const whole = bytesView(given, format, {isWhole: true});
+    element.replaceChildren(whole, h('div', {class: 'bar'}, whole.wholeText && copyButton('header', whole.wholeText, problem)));
+    element.focus({preventScroll: true});
+  };
+  const element = h('div', {tabindex: -1}, preview, h('div', {class: 'bar'}, button(null, 'Show all', showAll)));
+  return element;
+}
+
 const definitions = (className, pairs) => h('dl', {class: className}, pairs.filter(Boolean).flatMap(([name, value]) => [h('dt', null, name), h('dd', null, value)]));
 
 const recordFacts = record => definitions('facts small', [
@@ -45,7 +61,7 @@ function recordView(address, formats, onWritten, links) {
   let record;
   const download = async name => {
     try {
-      const blob = await (await send('download', {...address, key: name === 'key'})).blob();
+      const blob = await (await send('download', {...address, topic_id: record.topic_id, key: name === 'key'})).blob();
       saveFile(blob, `${address.topic}-${address.partition}-${address.offset}.${name}`);
     } catch (error) {
       say(problem, error.message);
@@ -78,7 +94,7 @@ function recordView(address, formats, onWritten, links) {
       h('div', {class: 'bar'}, headers && !about.no_write && button(null, 'Send again', sendAgain, 'primary change again'), marks, links),
       record.key && part('key', 'Key', keyFormat),
       header_count > 0 && section('headers', 'Headers', null,
-        definitions('headers', headers.map(([name, value]) => [bytesView(name, 'text'), bytesView(value, headerFormat)])),
+        definitions('headers', headers.map(([name, value]) => [headerView(name, 'text', problem), headerView(value, headerFormat, problem)])),
         header_count > headers.length && note(`and ${plural(header_count - headers.length, 'more header')}`)),
       recordFacts(record)));
   };

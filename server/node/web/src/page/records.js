@@ -82,6 +82,7 @@ function recordsCard(topic, query, onWritten) {
       try {
         const answer = await call('records', asked, own.signal);
         Object.assign(asked, {cursors: answer.cursors, topic_id: answer.topic_id});
+        for (const record of answer.records) record.topic_id = answer.topic_id;
         isFilter = answer.is_filter;
         say(warning, answer.search_warning ?? '');
         undecoded ||= asked.search && answer.undecoded;

@@ -139,5 +139,19 @@ def healthy() -> None:
     keep_polling(tail, reader)
 
 
+def recreated() -> None:
+    """One producer writes to a topic, and to its successor of the same name."""
+    admin, producer = AdminClient(COMMON), Producer(COMMON)
+    producer.produce(NAME, b"x")
+    producer.flush()
+    admin.delete_topics([NAME])[NAME].result()
+    admin.create_topics([NewTopic(NAME, 1, replica_assignment=[[2, 3, 1]])])[NAME].result()
+    print("ready")
+    while True:
+        producer.produce(NAME, b"x")
+        producer.flush()
+        time.sleep(0.5)
+
+
 if __name__ == "__main__":
     globals()[ROLE]()

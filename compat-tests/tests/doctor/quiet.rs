@@ -1,7 +1,9 @@
 //! Clients that get nowhere although no request of theirs fails, and healthy ones that look like them.
 
 use compat_tests::cluster::{Cluster, ClusterOptions};
+use compat_tests::doctor::Doctor;
 use compat_tests::own_tools;
+use compat_tests::process::until;
 
 use crate::support::{Running, librdkafka, with_doctor};
 
@@ -28,7 +30,7 @@ fn each_way_of_getting_nowhere_is_named_with_its_severity() {
             "slow_transactions",
             &["transaction_timeout", "problem", "(3000)"],
         ),
-        ("unpolled", &["awaited_member", "problem", "does not poll"]),
+        ("unpolled", &["awaited_member", "note", "does not poll"]),
         (
             "paused",
             &["stuck_at_offset", "note", "offset 4 ", "paused"],
@@ -89,4 +91,57 @@ fn healthy_clients_with_one_id_get_facts_and_no_finding() {
             assert!(facts.contains(fact), "no {fact:?} in {facts}");
         }
     });
+}
+
+/// Waits until the facts about `topic` have `text` exactly so often.
+fn wait_for_facts(doctor: &Doctor, topic: &str, text: &str, times: usize) {
+    until(&format!("{times} facts with {text:?}"), || {
+        // Each attempt starts a process.
+        std::thread::sleep(std::time::Duration::from_millis(500));
+        let facts = doctor.with(&["--topic", topic]).ask().facts;
+        serde_json::to_string(&facts).unwrap().matches(text).count() == times
+    });
+}
+
+#[test]
+fn a_consumer_leaves_no_reader_behind_on_a_former_leader() {
+    with_doctor(&ClusterOptions::new(), |cluster, doctor| {
+        let running = start(cluster, "healthy");
+        running.wait_for_output("ready");
+        cluster.stop(2).unwrap();
+        wait_for_facts(doctor, "healthy", "waits for new records", 2);
+        cluster.start_again(2).unwrap();
+        let bootstrap = cluster.bootstrap();
+        let elect = format!(
+            "--bootstrap-server {bootstrap} --election-type preferred --topic healthy --partition 0"
+        );
+        let elect = Vec::from_iter(elect.split(' '));
+        until("broker 2 leads again", || {
+            own_tools::run("leader-election", &elect, b"")
+                .unwrap()
+                .status
+                == 0
+        });
+        // Both consumers start anew at broker 2, and are still connected to the broker that led meanwhile.
+        own_tools::run(
+            "console-producer",
+            &["--bootstrap-server", &bootstrap, "--topic", "healthy"],
+            b"x\n",
+        )
+        .unwrap();
+        wait_for_facts(doctor, "healthy", "last fetched offset 11", 2);
+        wait_for_facts(doctor, "healthy", "Reader,", 2);
+    });
+}
+
+#[test]
+fn a_writer_is_known_in_a_topic_that_was_created_again() {
+    with_doctor(
+        &ClusterOptions::new().set("auto.create.topics.enable", false),
+        |cluster, doctor| {
+            let running = start(cluster, "recreated");
+            running.wait_for_output("ready");
+            wait_for_facts(doctor, "recreated", "Writer,", 1);
+        },
+    );
 }

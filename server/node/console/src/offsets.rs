@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use highwater_authorizer::Resource;
 use highwater_client::requests::{self, EARLIEST, FETCH_BY_NAME, LATEST};
 use highwater_client::{Client, ClientError};
+use highwater_diagnosis::transport::unobserved;
 use highwater_storage::BrokerId;
 use highwater_wire::kafka_names;
 use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
@@ -271,7 +272,7 @@ fn fetch_at_ends(answer: &Answer) -> FetchRequest {
     let ends = answer.iter().filter_map(|((topic, index), offsets)| {
         Some((&**topic, *index, offsets.as_ref().ok()?.log_end_offset))
     });
-    requests::fetch(ends, 1).with_max_bytes(1)
+    unobserved(requests::fetch(ends, 1).with_max_bytes(1))
 }
 
 fn add_high_watermarks(answer: &mut Answer, response: &FetchResponse) {

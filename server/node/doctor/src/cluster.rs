@@ -141,6 +141,12 @@ impl<'a> Cluster<'a> {
         (self.reports.iter()).all(|report| report.traffic.as_ref().is_some_and(has_all))
     }
 
+    /// Whether a producer that is no writer has not written.
+    pub(crate) fn has_all_writers(&self) -> bool {
+        let has_all = |traffic: &Traffic| traffic.has_all_writers;
+        (self.reports.iter()).all(|report| report.traffic.as_ref().is_some_and(has_all))
+    }
+
     pub(crate) fn readers(&self) -> impl Iterator<Item = &'a Reader> + Clone + use<'a> {
         (self.reports.iter()).flat_map(|report| &report.groups.readers)
     }

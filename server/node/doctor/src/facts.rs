@@ -175,19 +175,30 @@ impl View<'_> {
             return Vec::new();
         }
         let mut lines = writers(&topic.writers);
+        if !self.cluster.has_all_writers() {
+            lines.push(
+                "Writers may be missing here, because the brokers do not track them all."
+                    .to_owned(),
+            );
+        } else if lines.is_empty() {
+            lines.push("No client has written to it lately.".to_owned());
+        }
         lines.extend(more(topic.logs.len(), MAX_PARTITIONS, "partition"));
         let title = format!(
             "Topic {}: {} with a leader",
             quoted(self.topic),
             counted(topic.logs.len(), "partition")
         );
-        // If not all are shown, those in which a group lags most are.
+        // If not all are shown, those in which a group lags most are, and then those with a known reader.
         let mut logs = Vec::from_iter(topic.logs.values());
         logs.sort_by_key(|log| {
             let groups = self.groups.iter();
             let commits = groups.filter_map(|group| commit(group, self.topic, log.partition));
             let least = commits.map(|it| it.offset).min().unwrap_or(log.start);
-            least.saturating_sub(log.end)
+            (
+                least.saturating_sub(log.end),
+                topic.cursors_in(log.partition).next().is_none(),
+            )
         });
         logs.truncate(MAX_PARTITIONS);
         logs.sort_by_key(|log| log.partition);
@@ -407,8 +418,5 @@ fn writers(all: &[&Writer]) -> Vec<String> {
         line + "."
     }));
     lines.extend(more(clients.len(), MAX_CLIENTS, "writer"));
-    if clients.is_empty() {
-        lines.push("No client has written to it lately.".to_owned());
-    }
     lines
 }

@@ -88,7 +88,6 @@ pub enum Cause {
     EmptyTopic,
     AbortedRecords,
     OnePartition,
-    MixedPartitioners,
     NeverWrote,
     /// Any other refusal that a retry cannot cure.
     RefusedRequest,
@@ -127,7 +126,6 @@ impl Cause {
             Self::EmptyTopic => "A consumer reads an empty topic",
             Self::AbortedRecords => "A topic has aborted records",
             Self::OnePartition => "All records are in one partition",
-            Self::MixedPartitioners => "Producers may partition keys differently",
             Self::NeverWrote => "A client left without writing",
             Self::RefusedRequest => "A request is refused",
             Self::Group(cause) => cause.title(),

@@ -41,8 +41,8 @@ impl Client {
         [&self.host, &self.user, id]
     }
 
-    /// Stands for a client that a viewer may not see. It has twelve bits of a hash of the id: enough to tell most
-    /// clients apart, so that the rules come to the same conclusions, and too few to learn the id from.
+    /// Stands for a client that a viewer may not see. It has twelve bits of a hash of the id, which tell most clients
+    /// apart, so that the rules come to the same conclusions. They do not give the id away, but can confirm a guess.
     pub(crate) fn masked(&self) -> Self {
         let [.., id] = self.family();
         let step = |hash: u32, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);

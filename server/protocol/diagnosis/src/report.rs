@@ -36,7 +36,7 @@ pub struct Report {
     /// For topics that were lately created automatically, another with almost the same name.
     pub lookalikes: BTreeMap<String, String>,
     pub listeners: Vec<ListenerState>,
-    /// `None` from a broker of a release before 0.1.23.
+    /// `None` from a broker of a release before 0.1.22.
     pub traffic: Option<Traffic>,
     /// For topics that the broker has tried to create on demand, the controller's reason against it.
     pub uncreatable: BTreeMap<String, String>,

@@ -13,6 +13,8 @@ pub struct Traffic {
     /// Whether every open connection has a cursor for each partition that it has fetched.
     pub has_all_cursors: bool,
     pub writers: Vec<Writer>,
+    /// Whether `writers` has every open connection with each topic that it has written to.
+    pub has_all_writers: bool,
     /// The partitions that the broker leads, as many as fit.
     pub logs: Vec<TopicLogs>,
 }
@@ -84,8 +86,6 @@ pub struct Repetition {
 #[serde(default)]
 pub struct Writer {
     pub client: Option<Client>,
-    /// Whether its library says that it is built on librdkafka.
-    pub is_librdkafka: bool,
     pub topic: String,
     pub records: u64,
     /// The time since its last write.

@@ -3,7 +3,7 @@
 //! So ApiVersions lists nothing new, and a broker that does not know the field ignores it.
 
 use highwater_wire::kafka_names::error_text;
-use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
+use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, FetchRequest};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
@@ -70,6 +70,17 @@ pub fn attach(report: &Report, response: &mut DescribeClusterResponse) -> serde_
     let field = serde_json::to_vec(report)?;
     response.unknown_tagged_fields.insert(TAG, field.into());
     Ok(())
+}
+
+/// Marks a fetch that a node sends on its own behalf, as for its console, so that it counts as no consumer's.
+pub fn unobserved(request: FetchRequest) -> FetchRequest {
+    request.with_unknown_tagged_field(TAG, Default::default())
+}
+
+/// Whether a fetch has the mark of [`unobserved`].
+#[inline]
+pub fn is_unobserved(request: &FetchRequest) -> bool {
+    request.unknown_tagged_fields.contains_key(&TAG)
 }
 
 /// Reads a list without the items of kinds that only a later release knows.

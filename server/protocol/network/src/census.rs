@@ -118,16 +118,6 @@ impl Census {
         }
     }
 
-    /// Whether the client of an open connection has said that it is built on librdkafka.
-    #[doc(hidden)]
-    pub fn is_librdkafka(&self, connection_id: u64) -> bool {
-        let counted = self.counted.lock();
-        let software = (counted.open.get(&connection_id)).and_then(|open| open.software.as_ref());
-        software.is_some_and(|texts| {
-            texts[0].starts_with("confluent-kafka") || texts.iter().any(|it| it.contains("rdkafka"))
-        })
-    }
-
     pub(crate) fn on_named(&self, connection_id: u64, client: Client) {
         if let Some(open) = self.counted.lock().open.get_mut(&connection_id) {
             open.client = Some(Arc::new(client));

@@ -135,6 +135,7 @@ impl GroupShard {
             })
         });
         details.commits = commits.by_ref().take(MAX_COMMITS).collect();
+        details.progress_age_ms = details.commits.iter().map(|it| it.unchanged_ms).min();
         details.has_all_commits = commits.next().is_none();
         *left = left.saturating_sub(details.items());
         Some(details)

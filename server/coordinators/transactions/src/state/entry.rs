@@ -33,6 +33,9 @@ pub(super) const RETRY_MS: i64 = 1000;
 /// The timeout value of a two-phase commit (KIP-939). Its outcome is decided externally, so it never times out.
 const NO_TIMEOUT: i32 = i32::MAX;
 
+/// Timeouts that are further apart have nothing to do with each other.
+const TIMED_OUT_SERIES_MS: i64 = 15 * 60_000;
+
 enum Pending {
     /// Waits for the commit of a record, or for markers.
     Transition {
@@ -257,7 +260,8 @@ impl Entry {
                     "aborting a transaction that has timed out"
                 );
                 // A refused append repeats the abort of the same transaction.
-                let earlier = self.timed_out.take();
+                let earlier = (self.timed_out.take())
+                    .filter(|it| step.now.wall_ms - it.at_ms < TIMED_OUT_SERIES_MS);
                 let count = earlier.map_or(1, |it| it.count + u64::from(it.at_ms < next.start_ms));
                 let mut topics = next.partitions.iter().map(|it| &it.topic);
                 self.timed_out = Some(Box::new(TimedOut {

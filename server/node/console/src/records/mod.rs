@@ -21,6 +21,7 @@ use bytes::Bytes;
 use highwater_authorizer::Resource;
 use highwater_client::requests;
 use highwater_config::Budget;
+use highwater_diagnosis::transport::unobserved;
 use highwater_host::{clock, random, task};
 use highwater_record_formats::fetched::aborted;
 use highwater_record_formats::search::{Place, Search};
@@ -391,7 +392,7 @@ impl<'a> Reader<'a> {
         let request = requests::fetch([(&*self.topic, partition, offset)], max_bytes)
             .with_isolation_level(isolation_level)
             .with_max_bytes(max_bytes);
-        let response = self.caller.call(leader, request).await;
+        let response = self.caller.call(leader, unobserved(request)).await;
         let response = response
             .inspect_err(|failure| drop(self.silent.lock().insert(leader, failure.clone())))?;
         check(response.error_code, None)?;

@@ -8,7 +8,7 @@ use highwater_diagnosis::{About, What};
 
 use super::GroupCause;
 use super::waits::is_silent;
-use crate::cluster::{Cluster, commit};
+use crate::cluster::{Cluster, commit, may_be_same};
 use crate::words::{listed, partition_name, partitions_of};
 use crate::{Finding, Severity};
 
@@ -72,6 +72,11 @@ fn unowned(
         let log = cluster.topic(topic).logs.get(&partition);
         log.is_some_and(|log| offset.max(log.start) < log.end)
     });
+    let has_reader = cluster.topic(topic).open_cursors().any(|cursor| {
+        let mut members = details.members.iter();
+        partitions.contains(&cursor.partition)
+            && members.any(|it| may_be_same(it.client.as_ref(), cursor.client.as_ref()))
+    });
     let nobody = format!(
         "It subscribes to topic {}, but the assignment, made at least {} ago, gives {} to no member.",
         quoted(topic),
@@ -86,6 +91,14 @@ fn unowned(
             "Other members subscribe to other topics, and some libraries assign only those of the group's leader.",
             "Give each application its own group.id. If it is one application, subscribe all members to the same topics, \
              and restart them.",
+        )
+    } else if has_reader {
+        (
+            GroupCause::UnownedPartitions,
+            Severity::Doubtful,
+            "A member's client id has fetched there, so a cooperative rebalance probably waits for the previous owner \
+             to poll and give them up. Otherwise they are newer than the metadata of the group's leader.",
+            "Let every member poll often. If this lasts beyond max.poll.interval.ms, restart a member.",
         )
     } else {
         (
@@ -118,6 +131,9 @@ fn mixed(group: &GroupReport, details: &GroupDetails) -> Option<Finding> {
         .members
         .iter()
         .find(|it| it.topics != first.topics)?;
+    if group.hides_topics || first.topics.is_empty() || other.topics.is_empty() {
+        return None;
+    }
     let [ours, theirs] =
         [first, other].map(|it| listed(it.topics.iter().map(|topic| quoted(topic))));
     let finding = GroupCause::MixedSubscriptions.finding(
@@ -156,7 +172,13 @@ pub(super) fn assigned_twice(cluster: &Cluster<'_>) -> Vec<Finding> {
     let findings = committers.into_iter().filter_map(|((about, partition), events)| {
         let topic = about.topic.as_deref()?;
         let readers = cluster.topic(topic).open_cursors();
-        let count = readers.filter(|it| it.partition == partition).count().min(events.len());
+        let mut readers = Vec::from_iter(readers.filter(|it| it.partition == partition));
+        // Each consumer needs a reader of its own, with its client id.
+        let events = Vec::from_iter(events.into_iter().filter(|event| {
+            let own = readers.iter().position(|it| may_be_same(it.client.as_ref(), event.client.as_ref()));
+            own.map(|index| readers.swap_remove(index)).is_some()
+        }));
+        let count = events.len();
         (count > 1).then(|| {
             let finding = GroupCause::AssignedTwice.finding(
                 about.clone(),

@@ -6,7 +6,7 @@
 //! | the reader | ordinary causes |
 //! |---|---|
 //! | fetches one offset again and again | it fails on that record and seeks back |
-//! | has stopped fetching | the partition is paused, the handler is blocked, or `poll()` throws for one record |
+//! | has stopped fetching | it works off its last fetch, the partition is paused, the handler is blocked, or `poll()` throws for one record |
 //! | reads on | it commits rarely or never, or its library fetches ahead of a blocked handler |
 //! | has read all, and committed all but one | it commits a record's own offset, or fails on the last record |
 
@@ -107,16 +107,12 @@ impl Owned<'_> {
                 .or_else(|| self.has_stopped(Some(cursor), offset, still_ms))
                 .or_else(|| self.reads_on(cursor, commit?, still_ms))
         };
-        let findings = cursors.iter().map(of_cursor);
-        match commit {
-            _ if cursors.is_empty() => self.has_stopped(None, offset, still_ms),
-            Some(_) => findings.flatten().min_by_key(|it| it.severity),
-            // Without a commit that stands still, nothing says which of several readers is the member.
-            None => findings
-                .collect::<Option<Vec<_>>>()?
-                .into_iter()
-                .max_by_key(|it| it.severity),
+        if cursors.is_empty() {
+            return self.has_stopped(None, offset, still_ms);
         }
+        // Nothing says which of several readers is the member, so the one that does best stands for it.
+        let findings: Option<Vec<_>> = cursors.iter().map(of_cursor).collect();
+        findings?.into_iter().max_by_key(|it| it.severity)
     }
 
     fn stuck(&self, severity: Severity, observed: String, change: &str) -> Finding {
@@ -162,33 +158,37 @@ impl Owned<'_> {
         // A consumer may work off one partition after the other, and some fetch with another client id than they join.
         let works_elsewhere = self
             .details
-            .commits
-            .iter()
-            .any(|it| it.unchanged_ms < stopped_ms);
+            .progress_age_ms
+            .is_some_and(|ms| ms < stopped_ms);
         let readers = self.cluster.topic(self.topic).open_cursors();
         let mut readers = readers.filter(|it| it.partition == self.log.partition);
         let may_be_other = cursor.is_none() && readers.any(|it| it.fetch_age_ms < stopped_ms);
-        let severity = if stopped_ms < STUCK_MS
-            || works_elsewhere
-            || may_be_other
-            || self.group.hides_topics
+        // Its last fetch brought records that it has not committed yet, and it has until its next poll is due.
+        let may_be_working = cursor
+            .is_some_and(|it| it.position <= offset && delivered_ms(it, it.position).is_some())
+            && stopped_ms <= self.member.rebalance_timeout_ms;
+        // It is never a problem, because pause() is there to stop for as long as the application likes.
+        let severity = if stopped_ms < STUCK_MS || works_elsewhere || may_be_other || may_be_working
         {
             Severity::Doubtful
-        } else if stopped_ms > self.member.rebalance_timeout_ms {
-            // It would have been thrown out if it were only slow.
-            Severity::Problem
         } else {
             Severity::Note
         };
+        let place = match commit(self.group, self.topic, self.log.partition) {
+            Some(commit) => format!("its commit has stayed at offset {}", commit.offset),
+            None => "it has committed nothing there".to_owned(),
+        };
         let observed = format!(
-            "It sends heartbeats, but has not got past offset {offset} of {} nor fetched there for {}, with {} \
-             waiting. The partition is paused, or the application is busy, does not poll, or gets an error for that \
-             record at every poll, such as from a deserializer.",
+            "It sends heartbeats, but has not fetched from {} for {}, and {place}, with {} waiting. It is still \
+             working off its last fetch, has paused the partition, does not poll, or gets an error for one record at \
+             every poll, such as from a deserializer.",
             partition_name(self.topic, self.log.partition),
             duration(stopped_ms),
             counted(self.log.stable_end - offset, "record")
         );
-        Some(self.stuck(severity, observed, LOOK_AT_THE_RECORD))
+        let change = "Check in the application's log whether it gets on. If one record keeps failing, handle its \
+                      error, or stop the members and move the offset with `highwater groups reset`.";
+        Some(self.stuck(severity, observed, change))
     }
 
     fn reads_on(&self, cursor: &Cursor, commit: &Commit, still_ms: u64) -> Option<Finding> {
@@ -257,14 +257,19 @@ fn never_commits(cluster: &Cluster<'_>, group: &GroupReport, name: &str) -> Opti
             .is_some_and(|ms| ms >= STILL_MS || it.closed_age_ms.is_some())
     });
     let last = served.min_by_key(|it| (it.closed_age_ms, it.start.age_ms))?;
-    let has_stopped = last.closed_age_ms.is_some() || last.fetch_age_ms >= STILL_MS;
-    let causes = if has_stopped {
-        format!(
-            " It has stopped fetching: either it ended before a commit, or it failed on these records.{}",
-            topic.codec_doubt()
-        )
-    } else {
+    let causes = match last.closed_age_ms {
+        Some(_) => {
+            " It has disconnected: either it ended before a commit, or it failed on these records."
+        }
+        None if last.fetch_age_ms >= STILL_MS => {
+            " It does not fetch now: it is still working off these records, has paused, or fails on them."
+        }
+        None => "",
+    };
+    let codec = if causes.is_empty() {
         String::new()
+    } else {
+        topic.codec_doubt()
     };
     let finding = GroupCause::NoCommits.finding(
         About::group(&group.id).and_topic(name),
@@ -272,7 +277,7 @@ fn never_commits(cluster: &Cluster<'_>, group: &GroupReport, name: &str) -> Opti
         last.closed_age_ms.unwrap_or(0),
         format!(
             "It started {} and got records of topic {}, but the group has committed no offset there. So its next \
-             start follows auto.offset.reset, and repeats or skips records.{causes}",
+             start follows auto.offset.reset, and repeats or skips records.{causes}{codec}",
             ago(last.start.age_ms),
             quoted(name)
         ),

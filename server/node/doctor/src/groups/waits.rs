@@ -13,8 +13,10 @@ use crate::{Finding, Severity};
 
 /// Members learn of a rebalance with their next heartbeat, by default within three seconds.
 const NOTICE_MS: u64 = 4000;
-/// A member that takes longer than this to answer has missed several heartbeats, or polls.
+/// From this length on, the wait for a member that has missed its heartbeats counts.
 const LATE_MS: u64 = 10_000;
+/// The same for a member that sends them.
+const BUSY_MS: u64 = 30_000;
 
 /// As the end of "waits for it to".
 pub(crate) fn awaited_step(step: Awaited) -> &'static str {
@@ -43,17 +45,23 @@ fn finding(group: &GroupReport, details: &GroupDetails, member: &Member) -> Opti
         Some(_) => details.state_age_ms,
         None => 0,
     };
-    let (severity, observed, change) = if member.is_overdue && is_silent(member)
-        || member.silent_ms.min(waited_ms) >= LATE_MS
-    {
+    let (severity, observed, change) = if member.is_overdue && is_silent(member) {
         silent(details, member, waited_ms)?
     } else {
         let (step, left_ms) = member.awaited.filter(|_| waited_ms >= NOTICE_MS)?;
-        let (severity, cause) = if is_silent(member) || waited_ms < LATE_MS {
-            (Severity::Doubtful, "It is gone, or does not poll")
-        } else {
+        let (severity, cause) = if is_silent(member) {
             (
-                Severity::Problem,
+                Severity::Doubtful,
+                "Its last heartbeat is not recent: it has a long heartbeat.interval.ms, is gone, or does not poll",
+            )
+        } else {
+            // A member may take all of its max.poll.interval.ms.
+            (
+                if waited_ms >= BUSY_MS {
+                    Severity::Note
+                } else {
+                    Severity::Doubtful
+                },
                 "It still sends heartbeats, so it runs and does not poll: it is busy with a record, or the \
                  application has stopped using this consumer without closing it",
             )

@@ -63,6 +63,8 @@ pub(super) fn other_refusal(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
     // A person who mistypes a command has seen the error, and clients recover from many others by themselves.
     let severity = match error {
         Error::TopicAlreadyExists | Error::GroupIdNotFound => Severity::Usual,
+        // The request only validated, or did not reach the controller.
+        _ if is_creation && event.about.topic.is_none() => Severity::Doubtful,
         _ if is_creation && event.count > 1 => Severity::Problem,
         _ if is_creation || (api.is_some_and(is_change) && event.count > 1) => Severity::Note,
         _ => Severity::Doubtful,

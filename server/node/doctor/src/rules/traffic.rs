@@ -1,17 +1,18 @@
 //! What the readers and writers of a topic do, whether or not they have a group.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use highwater_diagnosis::text::{duration, quoted};
 use highwater_diagnosis::traffic::{LogRange, Writer};
 use highwater_diagnosis::{About, Client, What};
 
-use crate::cluster::{Cluster, Topic, may_be_same};
+use crate::cluster::{Cluster, SKEW_MS, Topic, may_be_same};
 use crate::words::{client_or, counted};
 use crate::{Cause, Finding, Severity, Symptom};
 
-/// A timestamp below this is before 1974 in milliseconds, and a plausible date in seconds.
-const MAX_SECONDS: i64 = 100_000_000_000;
+/// The timestamps that are in 1970 as milliseconds, and in this century as seconds.
+const SECONDS: Range<i64> = 1_000_000_000..4_000_000_000;
 /// Twice the default of `fetch.max.wait.ms`. A fetch that may wait so long for its bytes is worth a remark.
 const LONG_WAIT_MS: u64 = 1000;
 /// A wait of this length counts while there are records.
@@ -37,7 +38,6 @@ pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
         findings.extend(subject.no_records());
         findings.extend(subject.aborted_records());
         findings.extend(subject.lopsided());
-        findings.extend(subject.mixed_partitioners());
     }
     findings.extend(never_wrote(cluster));
     findings
@@ -82,10 +82,10 @@ impl Subject<'_> {
                     && later.client.as_ref().map(Client::family)
                         == writer.client.as_ref().map(Client::family)
             });
-        let (severity, unit) = if timestamp < MAX_SECONDS {
+        let (severity, unit) = if SECONDS.contains(&timestamp) {
             (
                 Severity::Problem,
-                " It is a date in the early 1970s, and probably counts seconds.",
+                " It is a date in 1970, and probably counts seconds.",
             )
         } else {
             (Severity::Note, "")
@@ -218,30 +218,6 @@ impl Subject<'_> {
             )
         })
     }
-
-    /// A broker does not look at keys, so this is only a possibility.
-    fn mixed_partitioners(&self) -> Option<Finding> {
-        let of_library = |is_librdkafka| {
-            let mut writers = self.topic.writers.iter();
-            let writer = writers.find(|it| it.is_librdkafka == is_librdkafka)?;
-            Some(client_or(writer.client.as_ref(), "a producer"))
-        };
-        let (one, other) = (of_library(true)?, of_library(false)?);
-        (self.logs().filter(|log| log.end > 0).count() > 1).then(|| {
-            self.finding(
-                (Cause::MixedPartitioners, Severity::Usual),
-                format!("{one} and {other}"),
-                format!(
-                    "Both write to topic {}, and only the first uses librdkafka. Its default partitioner hashes keys \
-                     with CRC32, and that of Java, KafkaJS and kafka-python with murmur2, so one key may land in two \
-                     partitions.",
-                    quoted(self.name)
-                ),
-                "If records have keys, give all producers the same partitioner (librdkafka: \
-                 partitioner=murmur2_random).",
-            )
-        })
-    }
 }
 
 /// A client that looks up a topic and leaves is a tool, or a producer whose records never left its buffer.
@@ -259,7 +235,8 @@ fn never_wrote(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
     gone.filter_map(move |event| {
         let name = event.about.topic.as_deref()?;
         let (topic, client) = (cluster.topic(name), event.client.as_ref());
-        let is_used = topic.writers.iter().any(|it| it.age_ms <= event.first_age_ms)
+        let is_used = !cluster.has_all_writers()
+            || topic.writers.iter().any(|it| it.age_ms <= event.first_age_ms + SKEW_MS || may_be_same(it.client.as_ref(), client))
             || (topic.cursors.iter()).any(|it| may_be_same(it.client.as_ref(), client));
         let is_producer = client.is_some_and(|it| it.id.contains("producer"));
         let is_empty = topic.logs.values().all(|log| log.end == 0);

@@ -8,6 +8,7 @@
 //! [written](writers) to each topic.
 
 pub(crate) mod cursor;
+mod list;
 mod report;
 mod slots;
 mod traffic;
@@ -29,11 +30,11 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use self::cursor::{Cursor, Fetching};
+use self::list::{List, Listed};
 use self::slots::Slots;
 use self::writers::Writer;
 
 const MAX_CURSORS: usize = 64;
-const MAX_CONNECTIONS: usize = 512;
 const MAX_NOTES: usize = 32;
 /// Keeps more consumers than fit from displacing each other with every fetch.
 const RELISTED_AFTER: Duration = Duration::from_secs(30);
@@ -80,7 +81,7 @@ pub(crate) struct Connection {
 /// The references that the session holds, and drops when the connection ends.
 #[derive(Default)]
 struct Open {
-    reader: OnceLock<Arc<Connection>>,
+    reader: OnceLock<Option<Arc<Connection>>>,
     writer: OnceLock<Arc<Writer>>,
 }
 
@@ -93,7 +94,7 @@ impl Open {
 
 impl Drop for Open {
     fn drop(&mut self) {
-        let reader = self.reader.get().map(|it| &it.closed_at);
+        let reader = (self.reader.get().and_then(Option::as_ref)).map(|it| &it.closed_at);
         let writer = self.writer.get().map(|it| &it.closed_at);
         for closed_at in reader.into_iter().chain(writer) {
             closed_at.get_or_init(clock::now);
@@ -101,15 +102,29 @@ impl Drop for Open {
     }
 }
 
+impl Listed for Connection {
+    fn client(&self) -> &Client {
+        &self.client
+    }
+
+    fn closed_at(&self) -> Option<Instant> {
+        self.closed_at.get().copied()
+    }
+}
+
 impl Connection {
+    /// `None` for a request without a socket: the console, the schema registry or the test cluster reads for itself.
     pub(crate) fn of(ctx: &RequestContext) -> Option<&Arc<Self>> {
-        Some(Open::of(ctx)?.reader.get_or_init(|| {
-            Arc::new(Self {
-                id: ctx.connection_id,
-                client: ctx.client(),
-                ..Self::default()
+        let reader = Open::of(ctx)?.reader.get_or_init(|| {
+            ctx.metrics.census().is_open(ctx.connection_id).then(|| {
+                Arc::new(Self {
+                    id: ctx.connection_id,
+                    client: ctx.client(),
+                    ..Self::default()
+                })
             })
-        }))
+        });
+        reader.as_ref()
     }
 
     /// Returns whether these are the connection's first records.
@@ -150,10 +165,8 @@ impl Connection {
 /// The latest connections that read, and those that write, oldest first.
 #[derive(Default)]
 pub struct Readers {
-    connections: Mutex<VecDeque<Arc<Connection>>>,
-    /// Whether an open connection has ever been displaced.
-    has_overflowed: AtomicBool,
-    writers: Mutex<VecDeque<Arc<Writer>>>,
+    connections: Mutex<List<Connection>>,
+    writers: Mutex<List<Writer>>,
 }
 
 impl Readers {
@@ -203,36 +216,10 @@ impl Readers {
             let (now, mut listed_at) = (clock::now(), connection.listed_at.lock());
             if listed_at.is_none_or(|at| now - at >= RELISTED_AFTER) {
                 *listed_at = Some(now);
-                self.list(connection);
+                self.connections.lock().add(connection);
             }
         }
     }
-
-    fn list(&self, new: &Arc<Connection>) {
-        let all = &mut self.connections.lock();
-        if list(all, new, |it| (&it.client, it.closed_at.get().is_none())) {
-            self.has_overflowed.store(true, Relaxed);
-        }
-    }
-}
-
-/// Adds `new` to `all`, and returns whether that has displaced an open connection. It makes room by forgetting a closed
-/// one if there is one. A client that has half of the list displaces only its own.
-fn list<T>(
-    all: &mut VecDeque<Arc<T>>,
-    new: &Arc<T>,
-    client_and_is_open: fn(&T) -> (&Client, bool),
-) -> bool {
-    let mut displaced = None;
-    if all.len() == MAX_CONNECTIONS {
-        let is_own = |old: &T| client_and_is_open(old).0 == client_and_is_open(new).0;
-        let floods = all.iter().filter(|old| is_own(old)).count() > MAX_CONNECTIONS / 2;
-        let worth = |old: &T| (floods && !is_own(old), client_and_is_open(old).1);
-        let least = (0..all.len()).min_by_key(|index| worth(&all[*index]));
-        displaced = all.remove(least.unwrap_or(0));
-    }
-    all.push_back(Arc::clone(new));
-    displaced.is_some_and(|old| client_and_is_open(&old).1)
 }
 
 #[cfg(test)]
@@ -255,21 +242,5 @@ mod tests {
         connection.add(note(0, Met::OpenTransaction));
         let notes = connection.notes.lock();
         assert_eq!((notes.len(), notes[0].offset), (MAX_NOTES, 10));
-    }
-
-    #[test]
-    fn a_flood_of_connections_displaces_no_other_client() {
-        let of = |id: &str| {
-            let mut connection = Connection::default();
-            connection.client.id = id.to_owned();
-            Arc::new(connection)
-        };
-        let readers = Readers::default();
-        readers.list(&of("quiet"));
-        for _ in 0..2 * MAX_CONNECTIONS {
-            readers.list(&of("loud"));
-        }
-        let all = readers.connections.lock();
-        assert_eq!((all.len(), &*all[0].client.id), (MAX_CONNECTIONS, "quiet"));
     }
 }

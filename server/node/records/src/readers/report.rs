@@ -33,8 +33,7 @@ impl Readers {
     /// Returns what consumers have met, and the ends of the topics that some have begun to read. It may wait for the
     /// lock of a log, and so for the disk.
     pub fn report(&self, replicas: &ReplicaManager) -> (Vec<Reader>, Vec<TopicEnds>) {
-        let mut connections = self.connections.lock().clone();
-        connections.retain(|it| it.closed_at.get().is_none_or(|at| is_recent(*at)));
+        let connections = self.connections.lock().recent();
         let (mut readers, mut begun) = (Vec::new(), Starts::new());
         for connection in connections.iter().rev() {
             let mut own = Vec::<Reader>::new();

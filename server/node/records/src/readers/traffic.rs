@@ -1,6 +1,6 @@
 //! Reports the cursors of consumers, what producers have written, and the bounds of the logs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::Ordering::Relaxed;
 
 use highwater_diagnosis::traffic::{Cursor, LogRange, TopicLogs, Traffic};
@@ -9,12 +9,14 @@ use highwater_replication::cluster::topic_name::is_internal;
 use highwater_replication::runtime::partition::Partition;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 
-use super::report::{age_ms, has_markers, is_recent};
+use super::report::{age_ms, has_markers};
 use super::{Connection, Readers};
 
 const MAX_CURSORS: usize = 1000;
 const MAX_WRITERS: usize = 500;
 const MAX_LOGS: usize = 2000;
+/// A consumer that reads from a follower fetches more often than this.
+const MOVED_ON_MS: u64 = 2000;
 /// How many offsets at the end of a log are searched for an aborted transaction.
 const ABORTS_WITHIN: i64 = 1000;
 
@@ -23,8 +25,7 @@ impl Readers {
     pub fn traffic(&self, replicas: &ReplicaManager, first: Option<&str>) -> Traffic {
         let now_ms = clock::now_ms();
         let is_other = |topic: &str| Some(topic) != first;
-        let mut connections = Vec::from(self.connections.lock().clone());
-        connections.retain(|it| it.closed_at.get().is_none_or(|at| is_recent(*at)));
+        let mut connections = self.connections.lock().recent();
         // The open ones first, and then the latest.
         connections.reverse();
         connections.sort_by_key(|it| it.closed_at.get().is_some());
@@ -35,16 +36,20 @@ impl Readers {
         let mut all = of_topics(false).chain(of_topics(true));
         let cursors = Vec::from_iter(all.by_ref().take(MAX_CURSORS));
         let has_all_cursors = all.all(|cursor| cursor.closed_age_ms.is_some())
-            && !self.has_overflowed.load(Relaxed)
+            && self.connections.lock().is_complete()
             && !(connections.iter()).any(|it| {
                 it.cursors.has_overflowed()
                     && it.has_fetched.load(Relaxed)
                     && it.closed_at.get().is_none()
             });
 
-        let mut listed = self.writers.lock().clone();
-        listed.retain(|it| it.closed_at.get().is_none_or(|at| is_recent(*at)));
-        let mut writers = Vec::from_iter(listed.iter().flat_map(|it| it.report(now_ms)));
+        let hosted = replicas.partitions();
+        let topics = HashMap::from_iter(hosted.iter().map(|it| (it.topic_id(), &**it)));
+        let listed = self.writers.lock().recent();
+        let mut writers = Vec::from_iter(listed.iter().flat_map(|it| it.report(&topics, now_ms)));
+        let has_all_writers = writers.len() <= MAX_WRITERS
+            && self.writers.lock().is_complete()
+            && !listed.iter().any(|it| it.has_overflowed());
         writers.sort_by_key(|it| (is_other(&it.topic), it.age_ms));
         writers.truncate(MAX_WRITERS);
         Traffic {
@@ -52,6 +57,7 @@ impl Readers {
             cursors,
             has_all_cursors,
             writers,
+            has_all_writers,
         }
     }
 }
@@ -68,6 +74,10 @@ impl Connection {
             let (name, log) = (partition.topic_partition(), partition.log());
             let ends = [log.last_stable_offset(), log.high_watermark()];
             let report = cursor.report(&self.fetching, ends, now_ms)?;
+            // The consumer has followed the leadership to another broker.
+            if !partition.view().is_leader() && report.fetch_age_ms > MOVED_ON_MS {
+                return None;
+            }
             Some(Cursor {
                 client: Some(self.client.clone()),
                 connection: self.id,

@@ -1,32 +1,32 @@
 //! What each connection has written to each topic.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
 
 use highwater_diagnosis::{Client, traffic};
 use highwater_network::RequestContext;
 use highwater_replication::runtime::partition::Partition;
-use highwater_storage::AppendInfo;
 use highwater_storage::record_batch::Compression;
+use highwater_storage::{AppendInfo, TopicId};
 use tokio::time::Instant;
 
+use super::list::Listed;
 use super::report::age_ms;
 use super::slots::{Number, Slots};
-use super::{Open, Readers, list};
+use super::{Open, Readers};
 
 const MAX_TOPICS: usize = 16;
 
 pub(super) struct Writer {
     client: Client,
-    is_librdkafka: bool,
     topics: Slots<Written, MAX_TOPICS>,
     pub(super) closed_at: OnceLock<Instant>,
 }
 
 #[derive(Default)]
 struct Written {
-    topic: Arc<str>,
-    /// The first that was written to, for the topic's settings.
-    partition: Weak<Partition>,
+    /// Not the name, which a topic that is deleted and created again keeps.
+    topic: Option<TopicId>,
     records: Number,
     at_ms: Number,
     timestamp: Number,
@@ -48,13 +48,12 @@ impl Readers {
     ) {
         let Some(open) = Open::of(ctx) else { return };
         let writer = open.writer.get_or_init(|| self.list_writer(ctx));
-        let topic = &partition.topic_partition().topic;
+        let topic = Some(partition.topic_id());
         let new = || Written {
-            topic: Arc::clone(topic),
-            partition: Arc::downgrade(partition),
+            topic,
             ..Written::default()
         };
-        let Some(written) = (writer.topics).find_or_add(0, |it| it.topic == *topic, new) else {
+        let Some(written) = (writer.topics).find_or_add(0, |it| it.topic == topic, new) else {
             return;
         };
         let records = appended.last_offset - appended.base_offset + 1;
@@ -72,22 +71,38 @@ impl Readers {
     fn list_writer(&self, ctx: &RequestContext) -> Arc<Writer> {
         let writer = Arc::new(Writer {
             client: ctx.client(),
-            is_librdkafka: ctx.metrics.census().is_librdkafka(ctx.connection_id),
             topics: Slots::default(),
             closed_at: OnceLock::new(),
         });
-        list(&mut self.writers.lock(), &writer, |it| {
-            (&it.client, it.closed_at.get().is_none())
-        });
+        self.writers.lock().add(&writer);
         writer
     }
 }
 
+impl Listed for Writer {
+    fn client(&self) -> &Client {
+        &self.client
+    }
+
+    fn closed_at(&self) -> Option<Instant> {
+        self.closed_at.get().copied()
+    }
+}
+
 impl Writer {
-    /// Its topics that still exist.
-    pub(super) fn report(&self, now_ms: i64) -> impl Iterator<Item = traffic::Writer> {
+    pub(super) fn has_overflowed(&self) -> bool {
+        self.topics.has_overflowed()
+    }
+
+    /// Its topics that are among the `hosted`, which has one partition of each.
+    pub(super) fn report(
+        &self,
+        hosted: &HashMap<TopicId, &Partition>,
+        now_ms: i64,
+    ) -> impl Iterator<Item = traffic::Writer> {
         self.topics.iter().filter_map(move |written| {
-            let config = written.partition.upgrade()?.log().config();
+            let partition = hosted.get(&written.topic?)?;
+            let config = partition.log().config();
             let timestamp = written.timestamp.get();
             let is_expired = config.cleanup_policy.delete
                 && config.retention_ms >= 0
@@ -97,8 +112,7 @@ impl Writer {
             let codec = codec.and_then(|id| Compression::from_id(id).ok());
             Some(traffic::Writer {
                 client: Some(self.client.clone()),
-                is_librdkafka: self.is_librdkafka,
-                topic: written.topic.to_string(),
+                topic: partition.topic_partition().topic.to_string(),
                 records: written.records.count(),
                 age_ms: written.at_ms.age_ms(now_ms),
                 compression: codec.map(|codec| format!("{codec:?}").to_lowercase()),

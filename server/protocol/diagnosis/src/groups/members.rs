@@ -23,6 +23,8 @@ pub struct GroupDetails {
     pub members: Vec<Member>,
     /// As many as fit.
     pub commits: Vec<Commit>,
+    /// How long ago any committed offset last moved, also in a topic that is left out.
+    pub progress_age_ms: Option<u64>,
     /// Whether `commits` has them all.
     pub has_all_commits: bool,
     /// In a stable group, the partitions of subscribed topics that no member has.
@@ -99,8 +101,15 @@ impl GroupDetails {
         self.commits.retain(|commit| sees(&commit.topic));
         self.unowned.retain(|unowned| sees(&unowned.topic));
         for member in &mut self.members {
-            member.topics.retain(|topic| sees(topic));
-            member.owned.retain(|owned| sees(&owned.topic));
+            if member.topics.iter().any(|topic| !sees(topic)) {
+                member.topics.retain(|topic| sees(topic));
+                member.subscriptions = member.topics.len().max(1);
+            }
+            if member.owned.iter().any(|owned| !sees(&owned.topic)) {
+                member.owned.retain(|owned| sees(&owned.topic));
+                let visible = member.owned.iter().map(|owned| owned.partitions.len());
+                member.partitions = visible.sum::<usize>().max(1);
+            }
             if !viewer.sees(Resource::Cluster) {
                 viewer.hide(&mut member.client);
             }

@@ -42,7 +42,7 @@ pub struct GroupReport {
     pub idle: Option<IdleMembers>,
     /// The ids of producers that have offsets of this group in an open transaction.
     pub committing_producers: Vec<i64>,
-    /// `None` if the report has no room for them, or is of a release before 0.1.23.
+    /// `None` if the report has no room for them, or is of a release before 0.1.22.
     pub details: Option<GroupDetails>,
     /// Whether topics were left out because the caller may not describe them.
     pub hides_topics: bool,

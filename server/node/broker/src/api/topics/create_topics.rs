@@ -76,6 +76,10 @@ pub(super) async fn handle(
             let configs = configs_of(by_name.get(name.as_str()));
             created_topic(part, ctx, &image, name, &created, &configs)
         }
+        // A request that only validates asks a question, and leaves no topic missing.
+        Err(error) if validate_only => {
+            failed_topic(&name, outcome_for(ctx, About::default, Some(error)))
+        }
         Err(error) => failed_topic(&name, outcome_for(ctx, || About::topic(&name), Some(error))),
     });
     let denied = denied.into_iter().map(|(name, error)| {

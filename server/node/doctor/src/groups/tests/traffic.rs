@@ -129,6 +129,7 @@ impl World {
         report.traffic = Some(Traffic {
             cursors: self.cursors.clone(),
             has_all_cursors: true,
+            has_all_writers: true,
             writers: Vec::new(),
             logs: vec![TopicLogs {
                 topic: "orders".to_owned(),
@@ -184,7 +185,7 @@ fn a_member_that_stops_fetching_counts_more_the_longer_it_does() {
         (9000, 300_000, None),
         (12_000, 300_000, Some(Doubtful)),
         (30_000, 300_000, Some(Note)),
-        (30_000, 20_000, Some(Problem)),
+        (30_000, 20_000, Some(Note)),
     ] {
         let mut world = World::committed(Some(37), stopped_ms);
         world.cursors[0].fetch_age_ms = stopped_ms;
@@ -290,18 +291,114 @@ fn more_partitions_help_neither_beside_a_dead_member_nor_in_a_shared_group() {
 
 #[test]
 fn heartbeats_tell_a_member_that_is_gone_from_one_that_does_not_poll() {
-    for (waited_ms, silent_ms, words) in [
-        (3000, 3000, None),
-        (20_000, 1000, Some("does not poll")),
-        (20_000, 21_000, Some("killed")),
+    for (waited_ms, silent_ms, severity, words) in [
+        (12_000, 1000, Doubtful, "busy"),
+        (30_000, 1000, Note, "does not poll"),
+        (14_000, 14_000, Doubtful, "long heartbeat.interval.ms"),
+        (20_000, 23_000, Problem, "killed"),
     ] {
         let mut world = with_spare_member();
         (world.details.is_stable, world.details.state_age_ms) = (false, waited_ms);
-        world.details.members[0].silent_ms = silent_ms;
-        world.details.members[0].awaited = Some((Awaited::Join, 200_000));
-        world.assert_tells(&Vec::from_iter(words.map(|_| (AwaitedMember, Problem))));
-        let findings = examine(&[world.report()], &scope()).findings;
-        assert!(words.is_none_or(|words| findings[0].observed.contains(words)));
+        let member = &mut world.details.members[0];
+        (member.silent_ms, member.is_overdue) = (silent_ms, silent_ms > 22_500);
+        member.awaited = Some((Awaited::Join, 200_000));
+        world.assert_tells(&[(AwaitedMember, severity)]);
+        assert!(format!("{:?}", examine(&[world.report()], &scope())).contains(words));
+    }
+}
+
+#[test]
+fn a_reader_that_fetches_clears_a_member_whatever_another_with_its_id_does() {
+    let mut world = World::committed(Some(47), 40_000);
+    world.cursors[0].delivered = vec![(50, 0)];
+    world.cursors.push(Cursor {
+        fetch_age_ms: 90_000,
+        ..cursor(2, 0, Origin::Query)
+    });
+    world.assert_tells(&[]);
+}
+
+#[test]
+fn a_member_may_work_off_one_fetch_until_its_poll_is_due() {
+    for (poll_interval_ms, severity) in [(300_000, Doubtful), (40_000, Note)] {
+        let mut world = World::committed(Some(20), 50_000);
+        world.details.members[0].rebalance_timeout_ms = poll_interval_ms;
+        let reader = &mut world.cursors[0];
+        (reader.position, reader.fetch_age_ms, reader.delivered) = (0, 60_000, vec![(1, 60_000)]);
+        world.assert_tells(&[(StuckAtOffset, severity)]);
+    }
+}
+
+#[test]
+fn a_hidden_topic_changes_nothing_about_a_stuck_member() {
+    let mut world = World::committed(Some(37), 40_000);
+    world.cursors[0].fetch_age_ms = 40_000;
+    for (progress_age_ms, findings) in [(40_000, 1), (1000, 0)] {
+        world.details.progress_age_ms = Some(progress_age_ms);
+        let mut report = world.report();
+        report.groups.groups[0].topics.push("secret".to_owned());
+        report.restrict(&Viewer {
+            user: "User:alice",
+            may_describe: &|resource| resource != Resource::Topic("secret"),
+            reads_masks: true,
+        });
+        assert_eq!(examine(&[report], &scope()).findings.len(), findings);
+    }
+}
+
+#[test]
+fn a_partition_that_is_being_handed_over_is_not_a_new_one() {
+    let mut world = World::committed(Some(20), 1000);
+    let member = &mut world.details.members[0];
+    world.details.unowned = std::mem::take(&mut member.owned);
+    world.assert_tells(&[(UnownedPartitions, Doubtful)]);
+    world.cursors.clear();
+    world.assert_tells(&[(UnownedPartitions, Note)]);
+}
+
+#[test]
+fn a_tool_that_commits_is_no_second_consumer() {
+    for (second_reader, expected) in [("audit", &[][..]), ("rdkafka", &[(AssignedTwice, Note)])] {
+        let mut world = World::committed(Some(50), 1000);
+        let event = World::new_group_at(Vec::new()).events.remove(0);
+        world.events.extend([1, 2].map(|connection| Event {
+            what: What::Group(GroupEvent::CommitsAlone {
+                partition: 0,
+                connection,
+            }),
+            ..event.clone()
+        }));
+        world.cursors.push(Cursor {
+            client: client(second_reader),
+            ..cursor(2, 0, Origin::Query)
+        });
+        world.assert_tells(expected);
+    }
+}
+
+#[test]
+fn only_a_producer_that_is_known_not_to_have_written_is_told_to_flush() {
+    for (has_written, has_all_writers, remarks) in
+        [(false, true, 1), (true, true, 0), (false, false, 0)]
+    {
+        let mut world = World::committed(Some(50), 1000);
+        world.events.push(Event {
+            client: client("producer-1"),
+            about: About::topic("orders"),
+            what: What::SoughtTopic,
+            is_connected: false,
+            ..World::new_group_at(Vec::new()).events.remove(0)
+        });
+        let mut report = world.report();
+        let traffic = report.traffic.as_mut().unwrap();
+        traffic.has_all_writers = has_all_writers;
+        traffic.writers.extend(has_written.then(|| Writer {
+            client: client("producer-1"),
+            topic: "orders".to_owned(),
+            age_ms: 2 * AGE_MS,
+            ..Writer::default()
+        }));
+        assert_eq!(examine(&[report], &Scope::default()).remarks.len(), remarks);
     }
 }
 

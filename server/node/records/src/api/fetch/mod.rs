@@ -28,6 +28,7 @@ mod splice;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_diagnosis::transport;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;
 use highwater_quotas::QuotaKind;
@@ -87,6 +88,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         limits: limits(part, &request),
         next_epoch: epoch_after(request.session_epoch),
         has_idle: false,
+        is_observed: !transport::is_unobserved(&request),
         max_wait_ms: request.max_wait_ms,
         deadline: deadline_after(request.max_wait_ms),
     };
@@ -114,7 +116,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     if !park && !evaluation.is_cold() {
         return Reply::Ready(fetch.answer(context, evaluation));
     }
-    if fetch.reader.follower.is_none() {
+    if fetch.reader.follower.is_none() && fetch.is_observed {
         fetch.move_cursors(context.targets(), &evaluation, Stage::Parked, now_ms);
     }
     // Copy the rack, since a slice would keep the whole request frame alive while the fetch is parked.
@@ -149,6 +151,8 @@ struct Fetch {
     reader: Reader,
     denials: Denials,
     limits: Limits,
+    /// Whether a consumer's fetch leaves notes and moves cursors.
+    is_observed: bool,
     max_wait_ms: i32,
     deadline: Instant,
     /// The epoch that the session expects next. If the session has another, a later request has begun.
@@ -311,7 +315,7 @@ impl Fetch {
         let from_follower = self.reader.follower.is_some();
         evaluation.count_as_sent(from_follower);
         let now_ms = clock::now_ms();
-        if !from_follower {
+        if !from_follower && self.is_observed {
             self.move_cursors(context.targets(), &evaluation, Stage::Answered, now_ms);
             self.take_notes(context.targets(), &evaluation);
         }

@@ -1,0 +1,101 @@
+//! A bounded list of connections, which outlasts their end.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Weak};
+
+use highwater_diagnosis::Client;
+use tokio::time::Instant;
+
+use super::report::is_recent;
+
+const CAPACITY: usize = 512;
+
+pub(super) trait Listed {
+    fn client(&self) -> &Client;
+
+    fn closed_at(&self) -> Option<Instant>;
+}
+
+pub(super) struct List<T> {
+    /// Oldest first.
+    all: VecDeque<Arc<T>>,
+    /// The latest that were displaced while they were open.
+    displaced: VecDeque<Weak<T>>,
+}
+
+impl<T> Default for List<T> {
+    fn default() -> Self {
+        Self {
+            all: VecDeque::new(),
+            displaced: VecDeque::new(),
+        }
+    }
+}
+
+impl<T: Listed> List<T> {
+    pub(super) fn add(&mut self, new: &Arc<T>) {
+        if self.all.len() == CAPACITY {
+            self.make_room(new.client());
+        }
+        self.all.push_back(Arc::clone(new));
+    }
+
+    /// Forgets the oldest closed connections, many at once so that this runs rarely, or else one open connection. A
+    /// client that has half of the list displaces only its own.
+    fn make_room(&mut self, client: &Client) {
+        let floods = self.all.iter().filter(|it| it.client() == client).count() > CAPACITY / 2;
+        let may_go = |old: &T| !floods || old.client() == client;
+        let mut wanted = CAPACITY / 4;
+        self.all.retain(|old| {
+            let goes = wanted > 0 && old.closed_at().is_some() && may_go(old);
+            wanted -= usize::from(goes);
+            !goes
+        });
+        if self.all.len() == CAPACITY {
+            let oldest = self.all.iter().position(|old| may_go(old));
+            let old = self.all.remove(oldest.unwrap_or(0));
+            self.displaced.truncate(CAPACITY - 1);
+            if let Some(old) = old {
+                self.displaced.push_front(Arc::downgrade(&old));
+            }
+        }
+    }
+
+    /// Those that are open or were lately, oldest first.
+    pub(super) fn recent(&mut self) -> Vec<Arc<T>> {
+        self.all.retain(|it| it.closed_at().is_none_or(is_recent));
+        self.all.iter().cloned().collect()
+    }
+
+    /// Whether no open connection is missing. Only its session still refers to one that is.
+    pub(super) fn is_complete(&self) -> bool {
+        let mut missing = self.displaced.iter().filter(|it| it.strong_count() == 1);
+        missing.all(|it| it.upgrade().is_none_or(|it| it.closed_at().is_some()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::readers::Connection;
+
+    #[test]
+    fn a_flood_displaces_no_other_client_and_is_missed_only_while_it_lasts() {
+        let of = |id: &str| {
+            let mut connection = Connection::default();
+            connection.client.id = id.to_owned();
+            Arc::new(connection)
+        };
+        let mut list = List::default();
+        list.add(&of("quiet"));
+        let sessions = Vec::from_iter((0..2 * CAPACITY).map(|_| of("loud")));
+        sessions.iter().for_each(|it| list.add(it));
+        assert_eq!(
+            (list.all.len(), &*list.all[0].client.id),
+            (CAPACITY, "quiet")
+        );
+        assert!(!list.is_complete());
+        drop(sessions);
+        assert!(list.is_complete());
+    }
+}

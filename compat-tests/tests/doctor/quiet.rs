@@ -33,7 +33,7 @@ fn each_way_of_getting_nowhere_is_named_with_its_severity() {
         ("unpolled", &["awaited_member", "note", "does not poll"]),
         (
             "paused",
-            &["stuck_at_offset", "note", "offset 4 ", "paused"],
+            &["stuck_at_offset", "note", "offset 4,", "paused"],
         ),
         (
             "retries",

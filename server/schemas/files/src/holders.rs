@@ -49,6 +49,12 @@ impl SchemaFiles {
         let is_settled = |it: &Outcome<'_>| matches!(it.verdict, Verdict::Known { version, latest, .. } if version == latest);
         let settled = compared.iter().filter(|it| is_settled(&it.0));
         let settled = HashSet::<_>::from_iter(settled.map(|it| it.0.subject.clone()));
+        let files_that = |holds: &dyn Fn(&Outcome<'_>) -> bool| {
+            let outcomes = compared.iter().map(|it| &it.0).filter(|it| holds(it));
+            HashSet::<_>::from_iter(outcomes.map(|it| it.file.subject.clone()))
+        };
+        let unchanged = files_that(&is_settled);
+        let fitting = files_that(&|it| matches!(it.verdict, Verdict::Compatible { .. }));
         let mut counted = Vec::new();
         for (
             outcome,
@@ -62,7 +68,12 @@ impl SchemaFiles {
             let path = outcome.file.path.display();
             let excuse = if outcome.file.is_bound {
                 Some(format!("it is for {}", outcome.file.subject))
-            } else if relation == Relation::SameTitle && settled.contains(&subject) {
+            } else if unchanged.contains(&outcome.file.subject) {
+                Some("it is the latest version of another subject".to_owned())
+            } else if relation == Relation::SameTitle
+                && settled.contains(&subject)
+                && fitting.contains(&outcome.file.subject)
+            {
                 Some("another file is that subject's latest version".to_owned())
             } else {
                 None

@@ -189,7 +189,7 @@ impl Target {
         let failure = |error: anyhow::Error| {
             anyhow!(
                 "{error}. It was saved with another schema: edit the line, or register that schema too. \
-                 `{}_schema_message` names a Protobuf message that is no longer the first",
+                 If it is Protobuf, `{}_schema_message` names a message that is no longer the first",
                 part.name()
             )
         };

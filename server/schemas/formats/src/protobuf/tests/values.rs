@@ -184,7 +184,7 @@ fn a_refused_value_is_shown_with_its_json_type() {
 fn json_of_an_earlier_version_loses_only_the_removed_fields() {
     let inner = "message I { int32 a = 1; }";
     let schema = proto3(&format!(
-        "message M {{ reserved 'r'; repeated I list = 1; map<string, I> map = 2; int32 new = 3; }} {inner}"
+        "message M {{ reserved 'r'; reserved 9; repeated I list = 1; map<string, I> map = 2; int32 new = 3; }} {inner}"
     ));
     let json =
         r#"{"r":1,"list":[{"a":1,"x":2}],"map":{"k":{"a":1,"y":3}},"[unknown_fields]":"IAE="}"#;
@@ -198,6 +198,7 @@ fn json_of_an_earlier_version_loses_only_the_removed_fields() {
 
     for later in [
         "message Renamed { int32 id = 1; int32 cents = 2; }",
+        "message Renamed { reserved 'total'; int32 id = 1; int32 cents = 2; }",
         "message Before { int32 id = 1; } message M { int32 id = 1; int32 total = 2; }",
     ] {
         let adapted = proto3(later).adapt(r#"{"id":1,"total":2}"#, None);

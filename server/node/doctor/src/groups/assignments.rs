@@ -74,7 +74,9 @@ fn unowned(
     });
     let has_reader = cluster.topic(topic).open_cursors().any(|cursor| {
         let mut members = details.members.iter();
+        // A previous owner has begun before this assignment.
         partitions.contains(&cursor.partition)
+            && cursor.start.age_ms >= details.state_age_ms
             && members.any(|it| may_be_same(it.client.as_ref(), cursor.client.as_ref()))
     });
     let nobody = format!(

@@ -110,7 +110,14 @@ impl Owned<'_> {
         if cursors.is_empty() {
             return self.has_stopped(None, offset, still_ms);
         }
-        // Nothing says which of several readers is the member, so the one that does best stands for it.
+        // Whoever keeps going back to the group's own offset is the member.
+        let at_commit =
+            |it: &&&Cursor| commit.is_some() && it.repetition.is_some_and(|it| it.offset == offset);
+        let mut returning = cursors.iter().filter(at_commit);
+        if let Some(finding) = returning.find_map(|it| self.repeats(it, offset, still_ms)) {
+            return Some(finding);
+        }
+        // Otherwise nothing says which of several readers is the member, so the one that does best stands for it.
         let findings: Option<Vec<_>> = cursors.iter().map(of_cursor).collect();
         findings?.into_iter().max_by_key(|it| it.severity)
     }

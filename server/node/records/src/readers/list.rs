@@ -21,6 +21,8 @@ pub(super) struct List<T> {
     all: VecDeque<Arc<T>>,
     /// The latest that were displaced while they were open.
     displaced: VecDeque<Weak<T>>,
+    /// The latest end of a connection that was forgotten for lack of room.
+    forgotten_end: Option<Instant>,
 }
 
 impl<T> Default for List<T> {
@@ -28,6 +30,7 @@ impl<T> Default for List<T> {
         Self {
             all: VecDeque::new(),
             displaced: VecDeque::new(),
+            forgotten_end: None,
         }
     }
 }
@@ -48,7 +51,10 @@ impl<T: Listed> List<T> {
         let mut wanted = CAPACITY / 4;
         self.all.retain(|old| {
             let goes = wanted > 0 && old.closed_at().is_some() && may_go(old);
-            wanted -= usize::from(goes);
+            if goes {
+                wanted -= 1;
+                self.forgotten_end = self.forgotten_end.max(old.closed_at());
+            }
             !goes
         });
         if self.all.len() == CAPACITY {
@@ -67,6 +73,11 @@ impl<T: Listed> List<T> {
         self.all.iter().cloned().collect()
     }
 
+    /// Whether a connection that was open lately has been forgotten.
+    pub(super) fn lacks_closed(&self) -> bool {
+        self.forgotten_end.is_some_and(is_recent)
+    }
+
     /// Whether no open connection is missing. Only its session still refers to one that is.
     pub(super) fn is_complete(&self) -> bool {
         let mut missing = self.displaced.iter().filter(|it| it.strong_count() == 1);
@@ -78,6 +89,17 @@ impl<T: Listed> List<T> {
 mod tests {
     use super::*;
     use crate::readers::Connection;
+
+    #[test]
+    fn closed_connections_are_missed_once_they_have_made_room() {
+        let mut list = List::default();
+        for count in 1..=CAPACITY + 1 {
+            let connection = Connection::default();
+            connection.closed_at.get_or_init(highwater_host::clock::now);
+            list.add(&Arc::new(connection));
+            assert_eq!(list.lacks_closed(), count > CAPACITY);
+        }
+    }
 
     #[test]
     fn a_flood_displaces_no_other_client_and_is_missed_only_while_it_lasts() {

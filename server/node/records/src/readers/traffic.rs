@@ -49,6 +49,7 @@ impl Readers {
         let mut writers = Vec::from_iter(listed.iter().flat_map(|it| it.report(&topics, now_ms)));
         let has_all_writers = writers.len() <= MAX_WRITERS
             && self.writers.lock().is_complete()
+            && !self.writers.lock().lacks_closed()
             && !listed.iter().any(|it| it.has_overflowed());
         writers.sort_by_key(|it| (is_other(&it.topic), it.age_ms));
         writers.truncate(MAX_WRITERS);

@@ -214,6 +214,9 @@ fn a_few_attempts_at_a_record_do_not_count() {
             age_ms: 0,
         });
         world.assert_tells(&[(StuckAtOffset, severity)]);
+        // Another group's consumer with the same client id has read everything.
+        world.cursors.push(cursor(2, 0, Origin::Own));
+        world.assert_tells(&[(StuckAtOffset, severity)]);
     }
 }
 

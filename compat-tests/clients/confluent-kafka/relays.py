@@ -2,7 +2,9 @@
 
 import json
 import os
+import signal
 import sys
+import threading
 import time
 from pathlib import Path
 from typing import Any
@@ -105,6 +107,34 @@ def forgetful() -> None:
             consumer.commit(asynchronous=False)
 
 
+def buffering(flushes_on_revoke: bool = False) -> None:
+    """Sends its buffer 2 s after the first record. In a rebalance and at its shutdown, commits and drops it."""
+    buffer: list[Message] = []
+
+    def finish(sends: bool) -> None:
+        if buffer:
+            if sends and not send(producer, buffer):
+                os._exit(1)
+            buffer.clear()
+            consumer.commit(asynchronous=False)
+
+    stopping, due = threading.Event(), 0.0
+    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+    producer, consumer = Producer(SERVERS), subscribed(on_revoke=lambda *_: finish(flushes_on_revoke))
+    while not stopping.is_set():
+        if (message := consumer.poll(0.05)) is not None and not message.error():
+            due = due if buffer else time.monotonic() + 2
+            buffer.append(message)
+        elif time.monotonic() > due:
+            finish(True)
+    consumer.close()
+
+
+def flushing() -> None:
+    """Correct: sends its buffer before it gives up its partitions."""
+    buffering(flushes_on_revoke=True)
+
+
 def hanging() -> None:
     """Neither loses a failed write nor recovers from it."""
     producer, consumer = Producer(SERVERS), subscribed()
@@ -161,6 +191,27 @@ def storing() -> None:
         with Path(os.environ["TMPDIR"], "rows").open("ab") as file:
             file.write(rows)
         consumer.commit(asynchronous=False)
+
+
+def bookmarking(is_ahead: bool = True) -> None:
+    """Has no group. Notes its offset in a file, and appends the rows to another one 2 s later."""
+    rows, bookmark = Path(os.environ["TMPDIR"], "rows"), Path(os.environ["TMPDIR"], "bookmark")
+    rows.touch()
+    bookmark.touch()
+    consumer = Consumer({**SERVERS, **GROUP})
+    consumer.assign([TopicPartition("in", 0, (bookmark if is_ahead else rows).read_bytes().count(b"\n"))])
+    while True:
+        batch = take(consumer)
+        with bookmark.open("ab") as file:
+            file.write(b"\n" * len(batch))
+        time.sleep(2 if is_ahead else 0.3)
+        with rows.open("ab") as file:
+            file.write(b"".join(message.value() + b"\n" for message in batch))
+
+
+def counting() -> None:
+    """Correct: resumes after the rows that it has stored."""
+    bookmarking(is_ahead=False)
 
 
 globals()[sys.argv[1]]()

@@ -121,6 +121,25 @@ fn dropping_a_queue_in_a_rebalance_of_confluent_kafka_loses_records() {
 }
 
 #[test]
+fn a_buffer_of_confluent_kafka_must_be_sent_before_its_partitions_are_given_up() {
+    for (relay, verdict, exit_code) in [("buffering", "lost", 1), ("flushing", "passed", 0)] {
+        let expected = [("rebalance sigterm", verdict)];
+        drill(relay, "--expect at-least-once", &expected, exit_code);
+    }
+}
+
+#[test]
+fn confluent_kafka_with_offsets_in_its_own_store_is_killed_after_a_fetch() {
+    let check = r#"[ "$(wc -l <"$TMPDIR/rows")" -eq 24 ]"#;
+    let options = "--expect exactly-once --timeout 10 --scenario sigkill --check";
+    let options = Vec::from_iter(options.split(' ').chain([check]));
+    for (relay, verdict) in [("bookmarking", "check_failed"), ("counting", "passed")] {
+        let report = drill_with(relay, &options);
+        assert_eq!(row(&report, "sigkill")["verdict"], verdict, "{report:#}");
+    }
+}
+
+#[test]
 fn confluent_kafka_without_idempotence_doubles_and_reorders() {
     let expected = [
         ("lost-ack sigkill-before-commit", "doubled"),

@@ -113,7 +113,12 @@ async fn try_scenario(
     reference: &Reference,
     scenario: &'static Scenario,
 ) -> Result<Row> {
-    if let Err(Halt::NotReached(reason)) = check_reachable(scenario, reference) {
+    let attempt = |steps| Box::pin(attempt(arguments, input, reference, scenario, steps));
+    let is_reachable = |steps: &&[Step]| check_reachable(steps, reference).is_ok();
+    let after_fetch = scenario.steps_after_fetch();
+    let steps = Some(scenario.steps).filter(is_reachable).or(after_fetch);
+    let steps = steps.unwrap_or(scenario.steps);
+    if let Err(Halt::NotReached(reason)) = check_reachable(steps, reference) {
         let reason = Some(reason.to_owned());
         return Ok(Row::of(
             scenario,
@@ -122,17 +127,21 @@ async fn try_scenario(
             reason,
         ));
     }
-    let attempt = |steps| Box::pin(attempt(arguments, input, reference, scenario, steps));
-    let (row, has_missed) = attempt(scenario.steps.to_vec()).await?;
-    if !has_missed
-        || row.verdict != Verdict::FaultNotReached
-        || !scenario.steps.contains(&Step::WarmUp)
-    {
-        return Ok(row);
+    let (mut row, has_missed) = attempt(steps.to_vec()).await?;
+    if has_missed && row.verdict == Verdict::FaultNotReached && steps.contains(&Step::WarmUp) {
+        // An application that filters may have output only for the part that the warm-up takes.
+        let steps = steps.iter().filter(|step| **step != Step::WarmUp);
+        row = attempt(steps.copied().collect()).await?.0;
     }
-    // An application that filters may have output only for the part that the warm-up takes.
-    let steps = scenario.steps.iter().filter(|step| **step != Step::WarmUp);
-    Ok(attempt(steps.copied().collect()).await?.0)
+    if let Some(again) = after_fetch.filter(|it| scenario.is_orderly() && *it != steps)
+        && row.verdict == Verdict::Passed
+    {
+        let (second, _) = attempt(again.to_vec()).await?;
+        if second.verdict.needs_explaining() {
+            return Ok(second);
+        }
+    }
+    Ok(row)
 }
 
 /// Makes one run. Also returns whether no request met the fault.

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::arguments::{DrillArguments, repeating};
 use crate::run::Run;
-use crate::scenario::{Advice, Scenario};
+use crate::scenario::{Advice, SCENARIOS, Scenario};
 use crate::story::{self, Line};
 use crate::verdict::{Comparison, Guarantee, Verdict};
 
@@ -201,12 +201,16 @@ impl Report {
             .count()
     }
 
+    /// Whether so few faults were reached that passing them says nothing. The user may choose a single one.
+    fn has_tested_too_little(&self) -> bool {
+        let is_whole = self.scenarios.len() == SCENARIOS.len();
+        self.count(|it| it != Verdict::FaultNotReached) < if is_whole { 2 } else { 1 }
+    }
+
     pub fn exit_code(&self) -> u8 {
         if self.count(Verdict::is_broken) > 0 {
             BROKEN
-        } else if self.count(Verdict::needs_explaining) > 0
-            || self.count(|it| it == Verdict::Passed) == 0
-        {
+        } else if self.count(Verdict::needs_explaining) > 0 || self.has_tested_too_little() {
             NOT_JUDGED
         } else {
             HELD
@@ -243,6 +247,9 @@ impl Report {
         match self.exit_code() {
             HELD => format!("The promise ({promise}) held: {counts}."),
             BROKEN => format!("The promise ({promise}) is broken: {counts}."),
+            _ if self.has_tested_too_little() => format!(
+                "The promise ({promise}) could not be judged: {counts}. Too few faults were reached; each row says why."
+            ),
             _ => format!("The promise ({promise}) could not be judged: {counts}."),
         }
     }
@@ -293,7 +300,6 @@ impl fmt::Display for Report {
 mod tests {
     use super::Verdict::*;
     use super::*;
-    use crate::scenario::SCENARIOS;
 
     fn report(verdicts: &[Verdict]) -> Report {
         let row = |verdict: &Verdict| {
@@ -330,6 +336,16 @@ mod tests {
         ] {
             assert_eq!(report(verdicts).exit_code(), 2);
         }
+    }
+
+    #[test]
+    fn a_whole_drill_needs_more_than_one_fault() {
+        let mut verdicts = vec![FaultNotReached; SCENARIOS.len()];
+        verdicts[0] = Passed;
+        assert_eq!(report(&verdicts).exit_code(), 2);
+        assert!(report(&verdicts).summary().contains("Too few faults"));
+        verdicts[1] = Passed;
+        assert_eq!(report(&verdicts).exit_code(), 0);
     }
 
     #[test]

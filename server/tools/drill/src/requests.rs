@@ -163,6 +163,11 @@ impl Log {
         }
     }
 
+    pub(crate) fn holds_heartbeat(&self) -> bool {
+        let mut open = self.open.keys().filter_map(|id| self.kept.get(id));
+        open.any(|it| it.is_heartbeat() && it.fault == Some(FaultKind::Hold))
+    }
+
     /// The first request of `api` after the id `after` that a fault has met.
     pub(crate) fn struck(&self, after: u64, api: &str) -> Option<&Request> {
         let mut later = self.kept.range(after + 1..).map(|(_, request)| request);

@@ -82,7 +82,8 @@ pub(crate) struct Run<'a> {
     pub(crate) must_not_crash: bool,
     /// Whether the remaining input goes to an added partition.
     pub(crate) has_new_partition: bool,
-    /// Whether a fault holds a request. An exit of the application drops it.
+    pub(crate) has_fault_after_fetch: bool,
+    /// Whether the application has work in hand: a held request, or records just fetched. Its exit drops that.
     pub(crate) is_holding: bool,
     pub(crate) fed_parts: usize,
     pub(crate) ends: Ends,
@@ -139,6 +140,7 @@ impl<'a> Run<'a> {
             pace,
             must_not_crash: false,
             has_new_partition: false,
+            has_fault_after_fetch: false,
             is_holding: false,
             fed_parts: 0,
             ends: input.partitions().map(|it| (it, 0)).collect(),
@@ -467,7 +469,9 @@ impl<'a> Run<'a> {
 
     /// Whether the fault has happened.
     pub(crate) fn is_disturbed(&self) -> bool {
-        self.has_new_partition || self.log.kept.values().any(|it| it.fault.is_some())
+        self.has_new_partition
+            || self.has_fault_after_fetch
+            || self.log.kept.values().any(|it| it.fault.is_some())
     }
 
     /// Whether an application that commits no offsets has skipped the whole input since it last started.

@@ -36,6 +36,10 @@ pub(crate) enum Step {
     Strike(Target, Fault),
     /// Writes the next part of the input.
     Feed,
+    /// Writes the next part of the input, and waits until the application has just fetched it.
+    Deliver,
+    /// Holds a heartbeat, whose response can then tell the consumer of a fault without delay.
+    HoldHeartbeat,
     Wait(Duration),
     /// Gives the application the chance to commit although its write is held.
     AllowCommit,
@@ -81,6 +85,24 @@ impl Scenario {
             | Verdict::Passed
             | Verdict::FaultNotReached => None,
         }
+    }
+
+    /// The same fault right after a fetch, if it is one that needs work in hand.
+    pub(crate) fn steps_after_fetch(&self) -> Option<&'static [Step]> {
+        use Step::{Deliver, Evict, HoldHeartbeat, Kill, Rebalance, Strike, Terminate, WarmUp};
+        match self.steps {
+            [.., Rebalance] => Some(&[WarmUp, HoldHeartbeat, Deliver, Rebalance]),
+            [.., Evict] => Some(&[WarmUp, HoldHeartbeat, Deliver, Evict]),
+            [.., Terminate] => Some(&[WarmUp, Deliver, Terminate]),
+            [_, Strike(Target::Work, _), .., Kill] => Some(&[WarmUp, Deliver, Kill]),
+            _ => None,
+        }
+    }
+
+    /// Whether the application may still commit once it knows of the fault. One that waits for each write has emptied
+    /// its buffer by the time a held write lets it react, so such a fault also has to strike after a fetch.
+    pub(crate) fn is_orderly(&self) -> bool {
+        matches!(self.steps, [.., Step::Rebalance | Step::Terminate])
     }
 
     pub(crate) fn allowance(&self) -> Option<Allowance> {

@@ -13,13 +13,15 @@ use crate::pace::CLIENT_INTERVAL;
 use crate::reference::Reference;
 use crate::requests::FaultKind;
 use crate::run::{FAILED_STARTS, Halt, Run};
-use crate::scenario::{Fault, Scenario, Step, Target};
+use crate::scenario::{Fault, Step, Target};
 
 /// The broker that is killed, and the one that has the coordinators meanwhile.
 const LEADER: i32 = 2;
 const COORDINATOR: i32 = 1;
 /// Time for a client to act on a response.
 const REACTION: Duration = Duration::from_millis(500);
+/// Time for a client to hand fetched records to the application.
+const HANDOVER: Duration = Duration::from_millis(100);
 /// How long a write stays held after SIGTERM, and how long a consumer has to find a new partition by itself.
 const SHORT_WAIT: Duration = Duration::from_secs(3);
 
@@ -60,9 +62,9 @@ fn aim(target: Target, reference: &Reference) -> Result<Aim, Halt> {
     }
 }
 
-/// Fails if the runs without faults show that the scenario's fault cannot happen to the application.
-pub(crate) fn check_reachable(scenario: &Scenario, reference: &Reference) -> Result<(), Halt> {
-    scenario.steps.iter().try_for_each(|step| match step {
+/// Fails if the runs without faults show that the fault of these steps cannot happen to the application.
+pub(crate) fn check_reachable(steps: &[Step], reference: &Reference) -> Result<(), Halt> {
+    steps.iter().try_for_each(|step| match step {
         Step::Strike(target, _) => aim(*target, reference).map(drop),
         Step::Rebalance | Step::Evict if reference.habits.joined.is_empty() => {
             Err(Halt::NotReached("the application joins no group"))
@@ -109,6 +111,8 @@ impl Performer<'_, '_> {
             Step::WarmUp => run.warm_up().await,
             Step::Strike(target, fault) => self.strike(target, fault).await,
             Step::Feed => run.feed(1).await,
+            Step::Deliver => self.deliver().await,
+            Step::HoldHeartbeat => self.hold_heartbeat().await,
             Step::Wait(time) => run.wait_at_most(time, |_| false).await.map(drop),
             Step::AllowCommit => {
                 let is_over = |run: &Run<'_>| run.seen.is_committed || !run.is_holding;
@@ -251,7 +255,33 @@ impl Performer<'_, '_> {
         Ok(())
     }
 
-    /// Makes the call `name` for each group with members, and holds the write until a member has heard of it.
+    async fn deliver(&mut self) -> Result<(), Halt> {
+        let run = &mut *self.run;
+        self.mark = run.log.last;
+        run.feed(1).await?;
+        // Most clients ask for the next records as soon as they have these. The others ask only after their work.
+        run.wait_at_most(REACTION, |run| run.standing().is_fetched)
+            .await?;
+        run.wait_at_most(HANDOVER, |_| false).await?;
+        if !run.application.is_running() {
+            return Err(Halt::NotReached("the application ended before the fault"));
+        }
+        (run.is_holding, run.has_fault_after_fetch) = (true, true);
+        Ok(())
+    }
+
+    async fn hold_heartbeat(&mut self) -> Result<(), Halt> {
+        let mut apis = self.reference.habits.apis.iter().map(String::as_str);
+        let api = apis.find(|it| it.ends_with("Heartbeat"));
+        let hold = json!({ "api": api.unwrap_or("Heartbeat") });
+        self.run.cluster.call("hold_requests", hold).await?;
+        self.run
+            .wait_at_most(CLIENT_INTERVAL, |run| run.log.holds_heartbeat())
+            .await
+            .map(drop)
+    }
+
+    /// Makes the call `name` for each group with members, and keeps a write held until a member has heard of it.
     async fn disturb_groups(&mut self, name: &str, what: &str) -> Result<(), Halt> {
         self.require_hold()?;
         let mut groups = self.run.cluster.groups().await?;
@@ -266,9 +296,11 @@ impl Performer<'_, '_> {
         run.read_log().await?;
         run.note(format!("the drill {what}"));
         let (last, exits) = (run.log.last, run.application.exits.len());
-        run.wait_at_most(CLIENT_INTERVAL, |run| run.log.last_heartbeat > last)
-            .await?;
-        run.wait_at_most(REACTION, |_| false).await?;
+        if !run.log.holds_heartbeat() {
+            run.wait_at_most(CLIENT_INTERVAL, |run| run.log.last_heartbeat > last)
+                .await?;
+            run.wait_at_most(REACTION, |_| false).await?;
+        }
         self.release().await?;
         self.run.look().await?;
         let has_rejoined = |run: &Run<'_>| {

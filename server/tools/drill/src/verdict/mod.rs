@@ -1,5 +1,6 @@
 //! Compares a run's output with the reference, and decides. Nothing here does I/O or knows the time.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -138,6 +139,22 @@ fn take(counts: &mut BTreeMap<&Item, usize>, item: &Item) -> bool {
     count.map(|count| *count -= 1).is_some()
 }
 
+/// How many of `values`, which are [`words`], have a quotation of their own in the dead letters.
+fn count_quoted<'a>(values: impl Iterator<Item = &'a String>, dead_letters: &[&Delivery]) -> usize {
+    let mut text = Vec::from_iter(dead_letters.iter().map(|it| &*it.words)).join("|");
+    let mut values = Vec::from_iter(values);
+    // A short value must not use up the quotation of a longer one that contains it.
+    values.sort_by_key(|it| Reverse(it.len()));
+    let mut count = 0;
+    for value in values {
+        if let Some(start) = text.find(value.as_str()) {
+            text.replace_range(start..start + value.len(), " | ");
+            count += 1;
+        }
+    }
+    count
+}
+
 /// The topics and keys that have an order, because their records are in one partition.
 pub(crate) fn keys_in_one_partition(output: &[Delivery]) -> BTreeSet<(String, String)> {
     let mut places = BTreeMap::<_, BTreeSet<_>>::new();
@@ -201,13 +218,11 @@ impl Expected {
         found
     }
 
-    /// Whether the dead letters quote each missing record, or as many input records.
-    fn are_quoted(&self, missing: &[Item], dead_letters: &[&Delivery]) -> bool {
-        let is_quoted = |words: &String| dead_letters.iter().any(|it| it.words.contains(words));
-        missing
-            .iter()
-            .all(|it| self.words.get(it).is_some_and(is_quoted))
-            || self.input_words.iter().filter(|it| is_quoted(it)).count() >= missing.len()
+    /// Whether the dead letters quote each of `absent`, or as many input records.
+    fn are_quoted(&self, absent: &[&Item], dead_letters: &[&Delivery]) -> bool {
+        let own = absent.iter().filter_map(|it| self.words.get(*it));
+        count_quoted(own, dead_letters) == absent.len()
+            || count_quoted(self.input_words.iter(), dead_letters) >= absent.len()
     }
 
     pub(crate) fn compare(&self, output: &[Delivery]) -> Comparison {
@@ -226,17 +241,21 @@ impl Expected {
         for item in strange {
             elsewhere.entry(&item.id).or_default().push(item);
         }
-        for item in self.items.iter().filter(|it| take(&mut due, it)) {
-            if elsewhere.get_mut(&*item.id).and_then(Vec::pop).is_none() {
-                comparison.missing.push(item.clone());
-            }
-        }
         let topics = BTreeSet::from_iter(self.items.iter().map(|it| &it.topic));
         let is_dead = |item: &Item| !topics.contains(&item.topic);
+        // These include the records that are dead letters themselves, so that no letter counts twice.
+        let mut absent = Vec::new();
+        for item in self.items.iter().filter(|it| take(&mut due, it)) {
+            let moved = elsewhere.get_mut(&*item.id).and_then(Vec::pop);
+            absent.extend(moved.is_none_or(is_dead).then_some(item));
+            comparison
+                .missing
+                .extend(moved.is_none().then(|| item.clone()));
+        }
         let others = elsewhere.into_values().flatten();
         comparison.unexpected = others.filter(|it| !is_dead(it)).cloned().collect();
         let dead_letters = Vec::from_iter(output.iter().filter(|it| is_dead(&it.item)));
-        if !dead_letters.is_empty() && self.are_quoted(&comparison.missing, &dead_letters) {
+        if !dead_letters.is_empty() && self.are_quoted(&absent, &dead_letters) {
             comparison.missing.clear();
         }
         comparison.dead_letters = dead_letters.iter().map(|it| it.item.clone()).collect();

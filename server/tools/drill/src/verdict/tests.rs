@@ -198,6 +198,24 @@ fn dead_letters_may_quote_the_input_instead() {
 }
 
 #[test]
+fn each_quotation_excuses_one_record() {
+    let missing = |reference, input: &[&str], letters| {
+        let reference = output(reference);
+        let mut expected = Expected::of(&reference, &reference).unwrap();
+        expected.input_words = Vec::from_iter(input.iter().map(|it| words(&(*it).into())));
+        expected.compare(&output(letters)).missing.len()
+    };
+    assert_eq!(missing("paid paid", &[], "dead:error,paid"), 2);
+    assert_eq!(missing("paid paid", &["paid"; 2], "dead:paid"), 1);
+    assert_eq!(missing("paid paid", &[], "dead:paid,paid"), 0);
+    assert_eq!(missing("paid paid", &[], "dead:paid dead:error,paid"), 0);
+    assert_eq!(missing("a1 a2", &["paid"; 2], "dead:paid"), 2);
+    assert_eq!(missing("a1 a2", &["paid"; 2], "dead:paid dead:paid"), 0);
+    assert_eq!(missing("paid paid,late", &[], "dead:x,paid,late"), 2);
+    assert_eq!(missing("paid paid,late", &[], "dead:paid,late,paid"), 0);
+}
+
+#[test]
 fn an_allowance_excuses_only_what_the_fault_explains() {
     let reference = output("a1 a2 a3");
     let mut expected = Expected::of(&reference, &reference).unwrap();

@@ -201,7 +201,8 @@ def bookmarking(is_ahead: bool = True) -> None:
     consumer = Consumer({**SERVERS, **GROUP})
     consumer.assign([TopicPartition("in", 0, (bookmark if is_ahead else rows).read_bytes().count(b"\n"))])
     while True:
-        batch = take(consumer)
+        # Unlike `take`, this does not wait for a full batch.
+        batch = consumer.consume(1) + consumer.consume(100, 0)
         with bookmark.open("ab") as file:
             file.write(b"\n" * len(batch))
         time.sleep(2 if is_ahead else 0.3)

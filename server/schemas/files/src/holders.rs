@@ -49,12 +49,10 @@ impl SchemaFiles {
         let is_settled = |it: &Outcome<'_>| matches!(it.verdict, Verdict::Known { version, latest, .. } if version == latest);
         let settled = compared.iter().filter(|it| is_settled(&it.0));
         let settled = HashSet::<_>::from_iter(settled.map(|it| it.0.subject.clone()));
-        let files_that = |holds: &dyn Fn(&Outcome<'_>) -> bool| {
-            let outcomes = compared.iter().map(|it| &it.0).filter(|it| holds(it));
-            HashSet::<_>::from_iter(outcomes.map(|it| it.file.subject.clone()))
-        };
-        let unchanged = files_that(&is_settled);
-        let fitting = files_that(&|it| matches!(it.verdict, Verdict::Compatible { .. }));
+        let fits =
+            |it: &&Outcome<'_>| is_settled(it) || matches!(it.verdict, Verdict::Compatible { .. });
+        let fitting = compared.iter().map(|it| &it.0).filter(fits);
+        let fitting = HashSet::<_>::from_iter(fitting.map(|it| it.file.subject.clone()));
         let mut counted = Vec::new();
         for (
             outcome,
@@ -66,11 +64,12 @@ impl SchemaFiles {
         ) in compared
         {
             let path = outcome.file.path.display();
+            // Unrelated schemas share a title, or begin with the same message, such as a `Header`.
+            let may_be_unrelated =
+                relation == Relation::SameTitle || outcome.file.format == Format::Protobuf;
             let excuse = if outcome.file.is_bound {
                 Some(format!("it is for {}", outcome.file.subject))
-            } else if unchanged.contains(&outcome.file.subject) {
-                Some("it is the latest version of another subject".to_owned())
-            } else if relation == Relation::SameTitle
+            } else if may_be_unrelated
                 && settled.contains(&subject)
                 && fitting.contains(&outcome.file.subject)
             {

@@ -335,11 +335,6 @@ fn neighbours_and_shared_names_do_not_change_a_verdict() {
         lines.len() == 2 && lines.iter().all(|it| it.starts_with("is already")),
         "{lines:?}"
     );
-    let (lines, _) = registry.check(&[("a.json", &a)]);
-    assert!(
-        lines.len() == 1 && lines[0].starts_with("is already"),
-        "{lines:?}"
-    );
     // A stale copy hides no break.
     let registry = InMemory::with(&[("a-value.json", &a)]);
     let (lines, _) = registry.check(&[("new.json", &b), ("old.json", &a)]);

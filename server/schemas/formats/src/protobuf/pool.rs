@@ -78,6 +78,10 @@ fn build(files: &[File], purpose: Purpose) -> Result<DescriptorPool> {
 fn keep_only_encoding(message: &mut Message, purpose: Purpose) {
     let is_entry = purpose == Purpose::Records && model::map_entry(message).is_some();
     message.options.insert(Default::default()).map_entry = Some(is_entry);
+    // A reserved name is to show that a field was removed. Without a reserved number, it may be a field's former name.
+    if purpose == Purpose::Records && message.reserved_range.is_empty() {
+        message.reserved_name.clear();
+    }
     message.reserved_range.clear();
     for oneof in &mut message.oneof_decl {
         oneof.options = None;

@@ -111,8 +111,7 @@ fn fields<'a>(
     Ok(Vec::from_iter(by_number.into_values().chain([unknown])).concat())
 }
 
-/// `json` without the fields that were removed from `kind`, which a reserved name shows too. Without a reserved number,
-/// that name may be a field's former one.
+/// `json` without the fields that were removed from `kind`, which a reserved name shows too.
 pub(super) fn pruned(
     kind: &MessageDescriptor,
     json: &Json,
@@ -143,9 +142,7 @@ pub(super) fn pruned(
         } else {
             (Slot::named(kind, key), format!("{path}.{key}"))
         };
-        let is_reserved =
-            || kind.reserved_ranges().len() > 0 && kind.reserved_names().any(|it| it == key);
-        let is_removed = || is_complete || is_reserved();
+        let is_removed = || is_complete || kind.reserved_names().any(|it| it == key);
         let member = match slot.map(|it| it.kind) {
             Ok(Kind::Message(inner)) => pruned(&inner, member, &path, notes),
             Err(_) if key != UNKNOWN_FIELDS && is_removed() => {

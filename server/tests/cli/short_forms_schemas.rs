@@ -109,7 +109,10 @@ fn what_is_printed_is_produced_again_with_the_same_bytes() {
     // Although every field has a default, the wrapping object of `--json` is no order.
     let dump = broker.run("consume t -e --json");
     let output = broker.try_with("produce copy --schema order", dump.as_bytes());
-    assert!(stderr(&output).starts_with("Line 1: "), "{output:?}");
+    assert!(
+        stderr(&output).contains("add --json.\nLine 1: the value does not fit"),
+        "{output:?}"
+    );
 
     register(&broker, "optional", 2, "AVRO", r#"["null","int"]"#);
     broker.run_with(

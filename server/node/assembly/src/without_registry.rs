@@ -31,7 +31,7 @@ impl LocalRegistry {
         match *self {}
     }
 
-    pub(crate) async fn for_lines(&self) -> io::Result<fn() -> Box<dyn Schemas>> {
+    pub async fn for_lines(&self) -> io::Result<fn() -> Box<dyn Schemas>> {
         match *self {}
     }
 }

@@ -333,7 +333,7 @@ impl Event {
             && (self.client.as_ref()).is_some_and(|it| it.id.ends_with(Client::SCHEMA_READER))
     }
 
-    /// The client, for [`Finding::who`](crate::Finding::who).
+    /// The client, for the line "Who" of a finding.
     pub fn who(&self) -> String {
         (self.client.as_ref()).map_or_else(|| "a client".to_owned(), Client::to_string)
     }

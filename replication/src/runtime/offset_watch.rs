@@ -5,6 +5,10 @@
 //! no move between its first check and the registration), and sleeps. The code that moves the
 //! watched offset calls [`OffsetWatch::advance`]. Nothing polls, and without waiters a move takes
 //! no lock.
+//!
+//! When a task wakes a second one, tokio wakes another thread to run it. For a small append that
+//! costs more than serving both followers, and the other core's caches are cold. So followers
+//! *take turns*: only the first is woken, and each wakes the next when it deregisters.
 
 use std::fmt;
 use std::sync::Arc;
@@ -43,6 +47,16 @@ struct Waiter {
     /// Woken when the watched offset is at least this.
     wake_at_offset: i64,
     notify: Arc<Notify>,
+    turn: Turn,
+}
+
+/// Whether a waiter may be woken by the one before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Turn {
+    Never,
+    May,
+    /// Its offset has been reached, and the next deregistration is to wake it.
+    Awaited,
 }
 
 impl OffsetWatch {
@@ -52,11 +66,33 @@ impl OffsetWatch {
     /// Look at the partition again after this call and before sleeping.
     #[must_use = "the waiter is taken off the list when this is dropped"]
     pub fn register(self: &Arc<Self>, wake_at_offset: i64, notify: Arc<Notify>) -> Registration {
+        self.add_waiter(wake_at_offset, notify, Turn::Never)
+    }
+
+    /// As [`register`](Self::register), for a waiter that takes turns with others. It must drop its
+    /// registration as soon as it is woken, because the next waiter sleeps until then.
+    #[doc(hidden)]
+    #[must_use = "the waiter is taken off the list when this is dropped"]
+    pub fn register_in_turn(
+        self: &Arc<Self>,
+        wake_at_offset: i64,
+        notify: Arc<Notify>,
+    ) -> Registration {
+        self.add_waiter(wake_at_offset, notify, Turn::May)
+    }
+
+    fn add_waiter(
+        self: &Arc<Self>,
+        wake_at_offset: i64,
+        notify: Arc<Notify>,
+        turn: Turn,
+    ) -> Registration {
         self.add(|waiters, id| {
             waiters.list.push(Waiter {
                 id,
                 wake_at_offset,
                 notify,
+                turn,
             });
         })
     }
@@ -75,7 +111,7 @@ impl OffsetWatch {
         waiters.next_id += 1;
         push(&mut waiters, id);
         self.recount(&waiters);
-        // Pairs with the fence of `wake_where`: either the thread that moves the offset sees this
+        // Pairs with the fence of `wake_up_to`: either the thread that moves the offset sees this
         // waiter, or the waiter's next check sees the moved offset.
         fence(Ordering::SeqCst);
         Registration {
@@ -86,13 +122,18 @@ impl OffsetWatch {
 
     /// Wakes every waiter whose offset has been reached. Called without the partition's lock.
     pub fn advance(&self, offset: i64) {
-        self.wake_where(|waiter| waiter.wake_at_offset <= offset);
+        self.wake_up_to(offset, usize::MAX);
+    }
+
+    /// As [`advance`](Self::advance), but wakes only the first of the waiters that take turns.
+    pub(super) fn advance_in_turn(&self, offset: i64) {
+        self.wake_up_to(offset, 1);
     }
 
     /// Wakes every waiting request, whatever offset it waits for, and runs the one-time callbacks.
     /// For a change of the leadership, the ISR, the configuration or the storage.
     pub fn wake_all(&self) {
-        self.wake_where(|_| true);
+        self.advance(i64::MAX);
     }
 
     pub fn waiting(&self) -> usize {
@@ -108,8 +149,9 @@ impl OffsetWatch {
         self.count.store(count, Ordering::SeqCst);
     }
 
-    /// Wakes the waiters for which `due` holds, and runs and removes all one-time callbacks.
-    fn wake_where(&self, due: impl Fn(&Waiter) -> bool) {
+    /// Wakes the waiters for offsets up to `offset`, but only `turns` of those that take turns. Runs
+    /// and removes all one-time callbacks.
+    fn wake_up_to(&self, offset: i64, mut turns: usize) {
         fence(Ordering::SeqCst);
         if self.count.load(Ordering::SeqCst) == 0 {
             return;
@@ -121,17 +163,31 @@ impl OffsetWatch {
             }
             self.recount(&waiters);
         }
-        for waiter in waiters.list.iter().filter(|waiter| due(waiter)) {
+        let is_due = |waiter: &&mut Waiter| waiter.wake_at_offset <= offset;
+        for waiter in waiters.list.iter_mut().filter(is_due) {
+            if waiter.turn != Turn::Never {
+                if turns == 0 {
+                    waiter.turn = Turn::Awaited;
+                    continue;
+                }
+                (waiter.turn, turns) = (Turn::May, turns - 1);
+            }
             // `notify_one` keeps a permit for a waiter that is not asleep yet.
             waiter.notify.notify_one();
         }
     }
 
-    /// Removes the waiter or callback with the registration `id`, if it is still listed.
+    /// Removes the waiter or callback with the registration `id`, if it is still listed. A waiter
+    /// that takes turns wakes the next one.
     fn deregister(&self, id: u64) {
         let mut waiters = self.waiters.lock();
         if let Some(position) = waiters.list.iter().position(|waiter| waiter.id == id) {
-            waiters.list.swap_remove(position);
+            if waiters.list.swap_remove(position).turn != Turn::Never
+                && let Some(next) = waiters.list.iter_mut().find(|it| it.turn == Turn::Awaited)
+            {
+                next.turn = Turn::May;
+                next.notify.notify_one();
+            }
         } else if let Some(position) = waiters.callbacks.iter().position(|(own, _)| *own == id) {
             drop(waiters.callbacks.swap_remove(position));
         }
@@ -189,6 +245,53 @@ mod tests {
         assert!(woken(&notify).await);
         drop(registration);
         assert_eq!(watch.waiting(), 0);
+    }
+
+    /// Three waiters for offset 1 that take turns.
+    fn in_turn(watch: &Arc<OffsetWatch>) -> [(Arc<Notify>, Registration); 3] {
+        [(); 3].map(|()| {
+            let notify = Arc::new(Notify::new());
+            (Arc::clone(&notify), watch.register_in_turn(1, notify))
+        })
+    }
+
+    #[tokio::test]
+    async fn waiters_that_take_turns_wake_each_other_and_hold_up_nobody_else() {
+        let watch = Arc::new(OffsetWatch::default());
+        let (before, behind) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+        let _stays = watch.register(1, Arc::clone(&before));
+        let [first, second, third] = in_turn(&watch);
+        let _stays_too = watch.register(1, Arc::clone(&behind));
+        watch.advance_in_turn(1);
+        assert!(woken(&before).await && woken(&behind).await && woken(&first.0).await);
+        assert!(!woken(&second.0).await && !woken(&third.0).await);
+        drop(first);
+        assert!(woken(&second.0).await && !woken(&third.0).await);
+        drop(second);
+        assert!(woken(&third.0).await);
+    }
+
+    #[tokio::test]
+    async fn a_waiter_that_leaves_before_its_turn_strands_no_other() {
+        let watch = Arc::new(OffsetWatch::default());
+        let [first, second, third] = in_turn(&watch);
+        watch.advance_in_turn(1);
+        // Two appends may report their offsets in the wrong order.
+        watch.advance_in_turn(0);
+        drop(second);
+        drop(first);
+        assert!(woken(&third.0).await);
+    }
+
+    #[tokio::test]
+    async fn a_plain_advance_wakes_those_that_await_their_turn() {
+        let watch = Arc::new(OffsetWatch::default());
+        let waiters = in_turn(&watch);
+        watch.advance_in_turn(1);
+        watch.advance(1);
+        for (notify, _) in &waiters {
+            assert!(woken(notify).await);
+        }
     }
 
     #[tokio::test]

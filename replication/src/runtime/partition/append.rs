@@ -19,6 +19,9 @@ use crate::state::conditional::Condition;
 use crate::state::fencing::check_leader_epoch;
 use crate::state::leadership::Moment;
 
+/// Sending up to so many bytes to a follower takes less time than waking another thread for it.
+const SMALL_APPEND_BYTES: usize = 32 << 10;
+
 #[derive(Debug)]
 pub struct Appended {
     /// Offsets and times, as the log gave them.
@@ -105,7 +108,7 @@ impl Partition {
             let info = (self.log).append_transactional(records, epoch, origin, check, now_ms)?;
             Ok([info])
         };
-        let ([info], progress) = self.append_with(leader_epoch, acks, append)?;
+        let ([info], progress) = self.append_with(leader_epoch, acks, records.len(), append)?;
         self.traffic.on_appended(std::slice::from_ref(&info));
         let status = || self.commit_status(progress.led_since, info.last_offset + 1);
         if acks != Acks::All || info.is_flush_due && matches!(status(), Ok(CommitStatus::Committed))
@@ -137,7 +140,9 @@ impl Partition {
         now_ms: i64,
         on_appended: &mut dyn FnMut(Appended),
     ) -> Result<(), PartitionError> {
-        let (infos, progress) = self.append_with(None, acks, |epoch| {
+        let all = batches.as_deref().unwrap_or_default();
+        let bytes = all.iter().map(ValidatedBatch::size_in_bytes).sum();
+        let (infos, progress) = self.append_with(None, acks, bytes, |epoch| {
             self.log
                 .append_validated(batches?, epoch, AppendOrigin::Client, check, now_ms)
         })?;
@@ -171,8 +176,8 @@ impl Partition {
             }
             log.append_validated(batches, epoch, AppendOrigin::Client, check, now_ms)
         };
-        let (infos, progress) =
-            self.append_with(Some(condition.leader_epoch), Acks::All, append)?;
+        let (epoch, bytes) = (Some(condition.leader_epoch), batch.size_in_bytes());
+        let (infos, progress) = self.append_with(epoch, Acks::All, bytes, append)?;
         self.traffic.on_appended(&infos);
         Ok(infos
             .into_iter()
@@ -251,18 +256,19 @@ impl Partition {
             }
             Ok(())
         };
-        self.append_with(Some(epoch), Acks::Leader, append)
+        self.append_with(Some(epoch), Acks::Leader, batch.len(), append)
             .map(drop)
     }
 
     /// The part that all leader appends share. Under the role lock it checks the role, the epoch
     /// and the size of the ISR, calls `append` with the current leader epoch, and advances the high
-    /// watermark. Then it wakes parked fetches. Returns the result of `append`, and what tells
-    /// whether the producer still has to wait.
+    /// watermark. Then it wakes parked fetches, which will send about `bytes`. Returns the result
+    /// of `append`, and what tells whether the producer still has to wait.
     fn append_with<T>(
         self: &Arc<Self>,
         leader_epoch: Option<LeaderEpoch>,
         acks: Acks,
+        bytes: usize,
         append: impl FnOnce(LeaderEpoch) -> Result<T, AppendError>,
     ) -> Result<(T, Progress), PartitionError> {
         // Checked before taking the lock too, because a follower may hold it for long while it
@@ -314,7 +320,11 @@ impl Partition {
             self.high_watermark_watch.advance(high_watermark);
         }
         // Followers fetch the batch, and sync it, while the leader's own sync runs.
-        self.log_end_watch.advance(offsets.log_end_offset);
+        if bytes <= SMALL_APPEND_BYTES {
+            self.log_end_watch.advance_in_turn(offsets.log_end_offset);
+        } else {
+            self.log_end_watch.advance(offsets.log_end_offset);
+        }
         if is_flush_owed {
             self.flush_soon();
         }

@@ -229,7 +229,8 @@ impl Fetch {
         let notify = Arc::new(Notify::new());
         loop {
             let is_latest = self.add_changed(context, &notify);
-            // Registered before the evaluation, so that no move falls between the two.
+            // Registered before the evaluation, so that no move falls between the two. Registered anew after each
+            // wake-up, because another follower may be waiting for its turn.
             let _registrations = self.register(context.targets(), &notify);
             let evaluation = self.evaluate(context, Pass::Again { may_wait: false });
             if !is_latest || evaluation.is_due(&self.limits) {
@@ -273,7 +274,10 @@ impl Fetch {
                         partition.log().high_watermark(),
                     ),
                 };
-                watch.register(end + 1, Arc::clone(notify))
+                match self.reader.follower {
+                    Some(_) => watch.register_in_turn(end + 1, Arc::clone(notify)),
+                    None => watch.register(end + 1, Arc::clone(notify)),
+                }
             })
             .collect()
     }

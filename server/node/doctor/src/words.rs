@@ -1,15 +1,8 @@
 //! Phrases that facts and findings share.
 
 use highwater_diagnosis::Client;
+pub(crate) use highwater_diagnosis::text::counted;
 use highwater_diagnosis::text::{duration, quoted};
-
-/// Such as `1 record` or `3 records`.
-pub(crate) fn counted(count: impl TryInto<u64>, noun: &str) -> String {
-    match count.try_into().unwrap_or(0) {
-        1 => format!("1 {noun}"),
-        count => format!("{count} {noun}s"),
-    }
-}
 
 /// `just now`, or such as `9 s ago`.
 pub(crate) fn ago(age_ms: u64) -> String {

@@ -58,8 +58,9 @@ pub fn quoted(name: &str) -> String {
 
 /// `text` as one word of a command that the user may paste into a shell.
 pub fn shell_word(text: &str) -> String {
-    let is_plain = |each: char| each.is_ascii_alphanumeric() || "._-:/@".contains(each);
-    if !text.is_empty() && text.chars().all(is_plain) {
+    let is_plain = |each: char| each.is_alphanumeric() || "._-:/@,=".contains(each);
+    // zsh takes `=name` for the path of a program.
+    if !text.is_empty() && !text.starts_with('=') && text.chars().all(is_plain) {
         text.to_owned()
     } else {
         format!("'{}'", text.replace('\'', r"'\''"))
@@ -73,6 +74,14 @@ pub fn duration(ms: u64) -> String {
         1000..120_000 => format!("{} s", ms / 1000),
         120_000..7_200_000 => format!("{} min", ms / 60_000),
         _ => format!("{} h", ms / 3_600_000),
+    }
+}
+
+/// Such as `1 record` or `3 records`.
+pub fn counted(count: impl TryInto<u64>, noun: &str) -> String {
+    match count.try_into().unwrap_or(0) {
+        1 => format!("1 {noun}"),
+        count => format!("{count} {noun}s"),
     }
 }
 
@@ -131,6 +140,15 @@ mod tests {
     #[test]
     fn a_quoted_name_stays_on_its_line() {
         assert_eq!(quoted("é\"\n\u{1b}"), r#""é\"\u000a\u001b""#);
+    }
+
+    #[test]
+    fn a_word_is_quoted_only_if_a_shell_would_change_it() {
+        for plain in ["a:1,b:2", "in=./büro.jsonl"] {
+            assert_eq!(shell_word(plain), plain);
+        }
+        let words = ["", "=ls", "a b", "{a,b}", "it's"].map(shell_word);
+        assert_eq!(words, ["''", "'=ls'", "'a b'", "'{a,b}'", r"'it'\''s'"]);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
+use highwater_diagnosis::text::shell_word;
 use highwater_sasl::{JaasEntry, Mechanism};
 
 use super::arguments::Wanted;
@@ -29,15 +30,7 @@ fn text(path: PathBuf) -> String {
 
 /// A path or a list of addresses as one shell word.
 pub(in crate::cli) fn quoted(word: impl Into<PathBuf>) -> String {
-    let word = text(word.into());
-    if word
-        .chars()
-        .all(|c| c.is_alphanumeric() || "/._-:,".contains(c))
-    {
-        word
-    } else {
-        format!("'{}'", word.replace('\'', "'\\''"))
-    }
+    shell_word(&text(word.into()))
 }
 
 impl Clients<'_> {

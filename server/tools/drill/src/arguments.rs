@@ -106,18 +106,13 @@ pub(crate) fn repeating(words: &[OsString], scenario: Option<&str>) -> String {
         if word == "--scenario" {
             words.next();
         } else if word != "--json" && !word.starts_with("--scenario=") {
-            kept.push(quoted(&word));
+            kept.push(shell_word(&word));
         }
     }
     kept.extend(scenario.map(|name| format!("--scenario {name}")));
     kept.push("--".to_owned());
-    kept.extend(words.map(|word| quoted(&word)));
+    kept.extend(words.map(|word| shell_word(&word)));
     kept.join(" ")
-}
-
-/// Like [`shell_word`], but leaves `TOPIC=PATH` unquoted.
-fn quoted(word: &str) -> String {
-    Vec::from_iter(word.split('=').map(shell_word)).join("=")
 }
 
 #[cfg(test)]
@@ -130,7 +125,7 @@ mod tests {
         let words = Vec::from_iter(words.split(',').map(OsString::from));
         assert_eq!(
             repeating(&words, Some("sigkill")),
-            "highwater drill --input in='my file' --scenario sigkill -- app --scenario -- --json"
+            "highwater drill --input 'in=my file' --scenario sigkill -- app --scenario -- --json"
         );
     }
 }

@@ -3,7 +3,7 @@
 use std::fmt::{self, Write as _};
 
 use clap::ValueEnum as _;
-use highwater_diagnosis::text::{clip, printable};
+use highwater_diagnosis::text::{clip, counted, printable};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -60,10 +60,6 @@ pub(crate) struct Failure {
     application_output: Vec<String>,
     check_output: Vec<String>,
     repeat: String,
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 impl Row {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use highwater_diagnosis::text::counted;
 use serde::Serialize;
 
 use crate::requests::{FaultKind, Request};
@@ -30,10 +31,9 @@ pub(crate) struct Line {
 
 fn describe(request: &Request) -> String {
     let places = request.partitions.iter().take(MAX_PARTITIONS).map(|it| {
-        let records = it.records.map(|count| match count {
-            1 => ", 1 record".to_owned(),
-            _ => format!(", {count} records"),
-        });
+        let records = it
+            .records
+            .map(|count| format!(", {}", counted(count, "record")));
         let offset = it.offset.map(|offset| format!(" at offset {offset}"));
         let (records, offset) = (records.unwrap_or_default(), offset.unwrap_or_default());
         format!(" {}-{}{records}{offset}", it.topic, it.partition)

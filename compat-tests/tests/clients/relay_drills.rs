@@ -181,12 +181,12 @@ fn confluent_kafka_without_idempotence_doubles_and_reorders() {
 }
 
 #[test]
-fn a_time_out_of_confluent_kafka_after_the_fault_is_stuck() {
+fn a_time_out_of_confluent_kafka_is_stuck_and_breaks_no_promise() {
     let report = drill(
         "hanging",
         "--expect at-least-once --timeout 10",
         &[("final-error", "stuck")],
-        1,
+        2,
     );
     let output = &row(&report, "final-error")["failure"]["application_output"];
     assert!(

@@ -167,7 +167,7 @@ async fn attempt(
     let (course, reason) = match performed {
         Ok(()) => (Course::Completed, run.stall()),
         Err(Halt::Stuck(reason)) if run.is_disturbed() => (Course::TimedOut, reason),
-        Err(Halt::Stuck(reason)) => (Course::TimedOutEarly, format!("before the fault, {reason}")),
+        Err(Halt::Stuck(reason)) => (Course::TimedOut, format!("before the fault, {reason}")),
         Err(Halt::NotReached(reason)) => (Course::FaultNotReached, reason.to_owned()),
         Err(Halt::Missed) => (Course::FaultNotReached, MISSED.to_owned()),
         Err(Halt::Failed(error)) => return Err(error),
@@ -188,7 +188,7 @@ async fn attempt(
         (verdict, found) = judge.finally(&mut run).await?;
     }
     let reason = match verdict {
-        Verdict::Stuck | Verdict::StuckWithoutFault | Verdict::FaultNotReached => Some(reason),
+        Verdict::Stuck | Verdict::FaultNotReached => Some(reason),
         Verdict::NotJudged => Some(judge.obstacle(&run, &found)),
         _ => None,
     };

@@ -287,7 +287,7 @@ impl Reference {
 
 async fn halted(run: &mut Run<'_>, halt: Halt) -> Box<Row> {
     let (verdict, reason) = match halt {
-        Halt::Stuck(reason) => (Verdict::StuckWithoutFault, reason),
+        Halt::Stuck(reason) => (Verdict::Stuck, reason),
         Halt::Missed => (Verdict::NotJudged, MISSED.to_owned()),
         Halt::NotReached(reason) => (Verdict::NotJudged, reason.to_owned()),
         Halt::Failed(error) => (Verdict::NotJudged, format!("{error:#}")),

@@ -321,13 +321,13 @@ mod tests {
     #[test]
     fn the_exit_code_is_1_only_with_evidence_and_0_only_with_a_pass() {
         assert_eq!(report(&[Passed, FaultNotReached]).exit_code(), 0);
-        for verdict in [Lost, Doubled, Reordered, CheckFailed, Stuck] {
+        for verdict in [Lost, Doubled, Reordered, CheckFailed] {
             assert_eq!(report(&[Passed, NotJudged, verdict]).exit_code(), 1);
         }
         for verdicts in [
             &[][..],
             &[FaultNotReached],
-            &[Passed, StuckWithoutFault],
+            &[Passed, Stuck],
             &[Passed, NotJudged],
         ] {
             assert_eq!(report(verdicts).exit_code(), 2);

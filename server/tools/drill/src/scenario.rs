@@ -79,11 +79,10 @@ impl Scenario {
             Verdict::Doubled => Some(self.if_doubled),
             Verdict::CheckFailed => Some(WRONG_RESULT),
             Verdict::Reordered => Some(OVERTAKEN),
-            Verdict::Stuck => Some(STALLED),
-            Verdict::StuckWithoutFault
-            | Verdict::NotJudged
-            | Verdict::Passed
-            | Verdict::FaultNotReached => None,
+            Verdict::Stuck if !self.steps.is_empty() => Some(STALLED),
+            Verdict::Stuck | Verdict::NotJudged | Verdict::Passed | Verdict::FaultNotReached => {
+                None
+            }
         }
     }
 
@@ -167,8 +166,8 @@ const WRONG_RESULT: Advice = Advice {
     remedy: "Commit after storing, and store by a unique key, or store the offsets in the same database transaction.",
 };
 const STALLED: Advice = Advice {
-    cause: "The application keeps using a client that has failed, waits forever, or skipped records without a commit.",
-    remedy: "Exit on a fatal error, so that the application is restarted. If it is only slow, raise --timeout.",
+    cause: "The application backs off, keeps using a client that has failed, or skipped records without a commit.",
+    remedy: "If it only waits, raise --timeout above its longest pause. Otherwise let it exit on a fatal error.",
 };
 
 /// Stands for the runs without faults in a report, if even they break the promise.

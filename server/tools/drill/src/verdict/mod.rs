@@ -25,11 +25,8 @@ pub(crate) enum Verdict {
     Doubled,
     Reordered,
     CheckFailed,
-    /// The application stopped making progress after the fault.
+    /// The application stopped making progress. That breaks no promise: it may only be waiting before a retry.
     Stuck,
-    /// It stopped before the fault, or in a run without one, which says nothing about its promise.
-    #[serde(rename = "stuck")]
-    StuckWithoutFault,
     /// The output cannot be compared with the reference, or the drill itself has failed.
     NotJudged,
     FaultNotReached,
@@ -40,7 +37,7 @@ impl Verdict {
     pub(crate) fn is_broken(self) -> bool {
         matches!(
             self,
-            Self::Lost | Self::Doubled | Self::Reordered | Self::CheckFailed | Self::Stuck
+            Self::Lost | Self::Doubled | Self::Reordered | Self::CheckFailed
         )
     }
 
@@ -57,7 +54,7 @@ impl fmt::Display for Verdict {
             Self::Doubled => "doubled",
             Self::Reordered => "reordered",
             Self::CheckFailed => "check failed",
-            Self::Stuck | Self::StuckWithoutFault => "stuck",
+            Self::Stuck => "stuck",
             Self::NotJudged => "not judged",
             Self::FaultNotReached => "fault not reached",
         })
@@ -294,9 +291,7 @@ pub(crate) enum Course {
     Completed,
     /// The application did not do what the fault needs. A part of the input may be unwritten.
     FaultNotReached,
-    /// The application stopped making progress before the fault. A part of the input may be unwritten.
-    TimedOutEarly,
-    /// The same, after the fault.
+    /// The application stopped making progress. A part of the input may be unwritten.
     TimedOut,
 }
 
@@ -328,8 +323,6 @@ pub(crate) fn verdict(guarantee: Guarantee, found: &Comparison, evidence: Eviden
         Verdict::CheckFailed
     } else if evidence.course == Course::FaultNotReached {
         Verdict::FaultNotReached
-    } else if evidence.course == Course::TimedOutEarly {
-        Verdict::StuckWithoutFault
     } else if is_short || evidence.has_check_failed || evidence.course == Course::TimedOut {
         Verdict::Stuck
     } else if missing > 0 || (is_exact && unexpected > 0) {

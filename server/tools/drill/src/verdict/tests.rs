@@ -156,16 +156,6 @@ fn the_reference_is_what_both_runs_have() {
 }
 
 #[test]
-fn a_time_out_before_the_fault_breaks_no_promise() {
-    let early = Evidence {
-        course: Course::TimedOutEarly,
-        ..UNCOMMITTED
-    };
-    assert_eq!(verdicts("a1", early), [StuckWithoutFault; 2]);
-    assert!(Stuck.is_broken() && !StuckWithoutFault.is_broken());
-}
-
-#[test]
 fn dead_letters_count_for_the_records_that_they_quote() {
     assert_eq!(
         verdicts("a1 b1 dead:error,a2 dead:error,b2", COMMITTED),

@@ -148,6 +148,18 @@ fn a_buffer_of_confluent_kafka_must_be_sent_before_its_partitions_are_given_up()
 }
 
 #[test]
+fn sigterm_reaches_confluent_kafka_behind_a_shell_and_lets_it_finish() {
+    let options = "--output out --expect at-least-once --scenario sigterm --json";
+    let (mut command, _folder) = command(&Vec::from_iter(options.split(' ')));
+    let shell = r#"env -i KAFKA_BOOTSTRAP_SERVERS={bootstrap} setsid "$@" buffering; exit"#;
+    command.args(["sh", "-c", shell, "sh", &python()]);
+    command.arg(client_sources("confluent-kafka").join("relays.py"));
+    let report = report(command);
+    // This application loses records only in an orderly shutdown.
+    assert_eq!(row(&report, "sigterm")["verdict"], "lost", "{report:#}");
+}
+
+#[test]
 fn confluent_kafka_with_offsets_in_its_own_store_is_killed_after_a_fetch() {
     let check = r#"[ "$(wc -l <"$TMPDIR/rows")" -eq 24 ]"#;
     let options = [
@@ -319,6 +331,27 @@ mod without_confluent_kafka {
     }
 
     #[test]
+    fn a_program_that_does_not_exist_is_named() {
+        let (mut command, _folder) = command(&OPTIONS);
+        command.arg("./absent");
+        let report = report(command);
+        assert_eq!(report["exit_code"], 2);
+        let detail = row(&report, "no-fault")["detail"].as_str().unwrap();
+        assert!(detail.starts_with("cannot start ./absent: "), "{detail}");
+    }
+
+    #[test]
+    fn an_application_that_exits_takes_its_daemon_with_it() {
+        let (mut command, folder) = command(&OPTIONS);
+        let script = "kill -0 $(cat daemon) && touch survived; env -i setsid sleep 600 & echo $! >daemon; sleep 0.2";
+        command.args(["sh", "-c", script]);
+        let report = report(command);
+        let daemon = fs::read_to_string(folder.path().join("daemon")).unwrap();
+        assert!(!fs::exists(format!("/proc/{}", daemon.trim())).unwrap());
+        assert!(!folder.path().join("survived").exists(), "{report:#}");
+    }
+
+    #[test]
     fn a_malformed_input_is_named() {
         let (mut command, folder) = command(&OPTIONS);
         fs::write(folder.path().join("in.jsonl"), "{\"value\": 1}\n{oops\n").unwrap();
@@ -335,7 +368,9 @@ mod without_confluent_kafka {
     fn no_process_outlives_an_interrupted_or_killed_drill() {
         for (signal, code) in [(Signal::INT, Some(130)), (Signal::KILL, None)] {
             let (mut command, folder) = command(&OPTIONS);
-            let script = "trap '' INT TERM; sleep 600 & echo $$ $! >new; mv new started; wait";
+            // The orphan has neither the group, nor the session, nor the environment of the command.
+            let script = "trap '' INT TERM; (env -i setsid sleep 600 & echo $! >new); \
+                          sleep 600 & echo $$ $! >>new; mv new started; wait";
             command
                 .args(["sh", "-c", script])
                 .env("TMPDIR", folder.path());

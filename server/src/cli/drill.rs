@@ -1,9 +1,11 @@
 //! `highwater drill`: runs the drill until it ends or a signal comes, and prints its report.
 
+use std::ffi::OsString;
 use std::io::Write as _;
 use std::process::ExitCode;
 
 use highwater_drill::{DrillArguments, NOT_JUDGED};
+use tokio::runtime::{Builder, Runtime};
 
 use super::signals::StopSignals;
 use super::{failed, print};
@@ -16,11 +18,20 @@ pub(super) fn drill(arguments: &DrillArguments) -> ExitCode {
     }))
 }
 
+/// Prints the command's raw wait status for the drill to read, or why there is none.
+pub(super) fn guard(command: &[OsString]) -> anyhow::Result<ExitCode> {
+    Ok(match runtime()?.block_on(highwater_drill::guard(command)) {
+        Ok(status) => print(&status.to_string()),
+        Err(error) => print(&format!("{error:#}")),
+    })
+}
+
+fn runtime() -> std::io::Result<Runtime> {
+    Builder::new_current_thread().enable_all().build()
+}
+
 fn run(arguments: &DrillArguments) -> anyhow::Result<u8> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(async {
+    runtime()?.block_on(async {
         let mut signals = StopSignals::listen()?;
         let report = tokio::select! {
             report = highwater_drill::drill(arguments) => report,

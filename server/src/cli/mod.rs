@@ -82,6 +82,13 @@ enum Command {
     TestCluster(test_cluster::TestClusterArguments),
     /// Run your application under faults, and find where it loses, doubles or reorders records
     Drill(Box<highwater_drill::DrillArguments>),
+    /// Run a command for the drill, and end all its processes when stdin closes
+    #[command(hide = true)]
+    DrillGuard {
+        /// The program and its arguments
+        #[arg(last = true, required = true)]
+        command: Vec<OsString>,
+    },
     /// Check the health of the node that runs with these settings; the exit code is 0 if it is healthy
     Health(health::HealthArguments),
     /// Generate a certificate authority (CA) and TLS certificates for the nodes and clients of a cluster
@@ -177,6 +184,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::Cluster(arguments) => cluster::cluster(&arguments),
         Command::TestCluster(arguments) => test_cluster::test_cluster(&arguments),
         Command::Drill(arguments) => Ok(drill::drill(&arguments)),
+        Command::DrillGuard { command } => drill::guard(&command),
         Command::Health(arguments) => health::health(&arguments),
         Command::Certs(arguments) => secure::make_certs(&arguments).map(|message| print(&message)),
         Command::RecoverMetadata(arguments) => Ok(recover_metadata::recover_metadata(&arguments)),

@@ -24,7 +24,6 @@ pub(crate) struct Application {
     folder: TempDir,
     words: Vec<String>,
     addresses: Addresses,
-    is_terminating: bool,
     pub(crate) output: Tail,
     pub(crate) exits: Vec<ExitStatus>,
 }
@@ -43,13 +42,12 @@ impl Application {
             folder: folder.context("cannot create a temporary folder")?,
             words: words.to_vec(),
             addresses: addresses.clone(),
-            is_terminating: false,
             output: Tail::default(),
             exits: Vec::new(),
         })
     }
 
-    fn command(&self, program: &str, arguments: &[String]) -> Command {
+    fn command(&self, words: &[String]) -> Result<Command> {
         let servers = &self.addresses.bootstrap_servers;
         let registry = self.addresses.schema_registry_urls.first();
         let fill = |word: &String| {
@@ -62,23 +60,20 @@ impl Application {
             " \"-Djava.io.tmpdir={}\"",
             self.folder.path().display()
         ));
-        let mut command = Command::new(program);
+        let mut command = Process::command()?;
         command
-            .args(arguments.iter().map(fill))
+            .args(words.iter().map(fill))
             .env("KAFKA_BOOTSTRAP_SERVERS", servers)
             .envs(registry.map(|url| ("SCHEMA_REGISTRY_URL", url)))
             .env("TMPDIR", self.folder.path())
             .env("JAVA_TOOL_OPTIONS", java)
             // Otherwise SIGKILL discards what Python has printed.
             .env("PYTHONUNBUFFERED", "1");
-        command
+        Ok(command)
     }
 
     pub(crate) fn start(&mut self) -> Result<()> {
-        let (program, arguments) = self.words.split_first().context("no command is given")?;
-        let process = Process::start(self.command(program, arguments), &self.output);
-        self.process = Some(process.with_context(|| format!("cannot start {program}"))?);
-        self.is_terminating = false;
+        self.process = Some(Process::start(self.command(&self.words)?, &self.output)?);
         Ok(())
     }
 
@@ -87,8 +82,7 @@ impl Application {
     }
 
     pub(crate) fn signal(&mut self, signal: Signal) {
-        self.is_terminating = signal == Signal::TERM;
-        if let Some(process) = &self.process {
+        if let Some(process) = &mut self.process {
             process.signal(signal);
         }
     }
@@ -99,7 +93,6 @@ impl Application {
             return Ok(None);
         };
         let status = process.status()?;
-        let status = status.filter(|_| !self.is_terminating || process.is_silent());
         if let Some(status) = status {
             self.process = None;
             self.exits.push(status);
@@ -115,7 +108,7 @@ impl Application {
         limit: Duration,
     ) -> Result<Finished> {
         let (tail, mut clock) = (Tail::default(), Clock::start());
-        let command = self.command("/bin/sh", &["-c".to_owned(), script.to_owned()]);
+        let command = self.command(&["/bin/sh", "-c", script].map(str::to_owned))?;
         let mut process = Process::start(command, &tail)?;
         while clock.now() < limit {
             clock.tick().await;

@@ -87,7 +87,7 @@ pub(crate) struct Cluster {
     _process: Running,
 }
 
-fn highwater() -> Result<Command> {
+pub(crate) fn highwater() -> Result<Command> {
     let mut command = Command::new(std::env::current_exe()?);
     // In a group of its own, Ctrl-C does not reach it before the drill has stopped the application.
     command.process_group(0);

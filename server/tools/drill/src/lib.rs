@@ -16,6 +16,7 @@ mod application;
 mod arguments;
 mod cluster;
 mod drill;
+mod guard;
 mod identity;
 mod input;
 mod observer;
@@ -34,5 +35,7 @@ mod verdict;
 pub use arguments::DrillArguments;
 #[doc(hidden)]
 pub use drill::drill;
+#[doc(hidden)]
+pub use guard::guard;
 #[doc(hidden)]
 pub use report::{NOT_JUDGED, Report};

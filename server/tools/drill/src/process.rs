@@ -2,19 +2,17 @@
 
 use std::collections::VecDeque;
 use std::io::{self, Read as _};
-use std::os::unix::process::CommandExt as _;
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread::{self, JoinHandle};
+use std::thread;
 
+use anyhow::{Result, bail};
 use parking_lot::Mutex;
-use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process};
 
-/// Leads the process group, and kills it when the drill's end of the pipe closes, even if the drill was killed.
-const GUARD: &str = "trap '' TERM; read -r _; kill -s KILL 0";
-/// The environment variable by which processes that have left the group are found.
-const MARK: &str = "HIGHWATER_DRILL_PROCESS";
+use crate::cluster::highwater;
+
 const TAIL_BYTES: usize = 8192;
 const TAIL_LINES: usize = 10;
 
@@ -39,128 +37,69 @@ impl Tail {
     }
 }
 
-/// Dropping it kills all its processes.
+/// A command that runs under a [`guard`](crate::guard). Dropping it kills all its processes.
 pub(crate) struct Process {
     guard: Child,
-    child: Child,
-    mark: String,
-    /// Ends when no process has the output open any more.
-    reader: JoinHandle<()>,
 }
 
 impl Process {
+    /// The command for [`start`](Self::start), to which the caller adds the user's words and environment.
+    pub(crate) fn command() -> Result<Command> {
+        let mut command = highwater()?;
+        command.args(["drill-guard", "--"]);
+        Ok(command)
+    }
+
     pub(crate) fn start(mut command: Command, tail: &Tail) -> io::Result<Self> {
-        static STARTED: AtomicU64 = AtomicU64::new(0);
-        let number = STARTED.fetch_add(1, Ordering::Relaxed);
-        let mark = format!("{}-{number}", std::process::id());
         let (mut output, writer) = io::pipe()?;
-        command.stdout(writer.try_clone()?).stderr(writer);
         let tail = tail.clone();
-        let reader = thread::Builder::new().spawn(move || {
+        thread::Builder::new().spawn(move || {
             let mut buffer = [0; 4096];
             while let Ok(count @ 1..) = output.read(&mut buffer) {
                 tail.add(&buffer[..count]);
             }
         })?;
-        let mut guard = Command::new("/bin/sh")
-            .args(["-c", GUARD])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .process_group(0)
-            .spawn()?;
-        // Stdin stays open, because some applications run until it ends.
-        let started = command
-            .env(MARK, &mark)
-            .stdin(Stdio::piped())
-            .process_group(guard.id().cast_signed())
-            .spawn();
-        match started {
-            Ok(child) => Ok(Self {
-                guard,
-                child,
-                mark,
-                reader,
-            }),
-            Err(error) => guard.wait().and(Err(error)),
-        }
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let guard = command.stderr(writer).spawn()?;
+        Ok(Self { guard })
     }
 
-    /// How the command itself has ended, if it has.
-    pub(crate) fn status(&mut self) -> io::Result<Option<ExitStatus>> {
-        self.child.try_wait()
-    }
-
-    /// Whether the command's children have ended too. A shell dies of SIGTERM while its child still shuts down.
-    pub(crate) fn is_silent(&self) -> bool {
-        self.reader.is_finished()
-    }
-
-    /// Sends `signal` once to each process. Those that have already ended make `kill` fail, which does no harm.
-    pub(crate) fn signal(&self, signal: Signal) {
-        let group = Pid::from_child(&self.guard);
-        let strays = self.marked().into_iter();
-        let strays = Vec::from_iter(strays.filter(|pid| getpgid(Some(*pid)) != Ok(group)));
-        let _ = kill_process_group(group, signal);
-        for pid in strays {
-            let _ = kill_process(pid, signal);
-        }
-    }
-
-    /// The live processes that have inherited the mark. Empty on a system without `/proc`.
-    fn marked(&self) -> Vec<Pid> {
-        let wanted = format!("{MARK}={}", self.mark);
-        let marked = |entry: std::fs::DirEntry| {
-            let pid = Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
-            let environment = std::fs::read(entry.path().join("environ")).ok()?;
-            let mut variables = environment.split(|byte| *byte == 0);
-            variables.any(|it| it == wanted.as_bytes()).then_some(pid)
+    /// How the command has ended, once all its processes have. Fails if it could not be started.
+    pub(crate) fn status(&mut self) -> Result<Option<ExitStatus>> {
+        let Some(of_guard) = self.guard.try_wait()? else {
+            return Ok(None);
         };
-        let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-        entries.filter_map(marked).collect()
+        let said = self.guard.stdout.take().map(io::read_to_string);
+        let said = said.transpose()?.unwrap_or_default();
+        match said.parse() {
+            Ok(raw) => Ok(Some(ExitStatus::from_raw(raw))),
+            // A signal has ended the guard itself.
+            Err(_) if said.is_empty() => Ok(Some(of_guard)),
+            Err(_) => bail!(said),
+        }
+    }
+
+    /// Sends SIGTERM or SIGKILL to all processes.
+    pub(crate) fn signal(&mut self, signal: Signal) {
+        if signal == Signal::KILL {
+            self.guard.stdin = None;
+        } else {
+            // This fails only if the guard has ended, which `status` will tell.
+            let _ = kill_process(Pid::from_child(&self.guard), signal);
+        }
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        self.signal(Signal::KILL);
-        // The command may have left the group, where there is no `/proc` to find it.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        // `wait` closes stdin first, at which the guard kills all processes and exits.
         let _ = self.guard.wait();
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
-
-    fn until(is_so: impl Fn() -> bool) {
-        let is_reached = (0..6000).any(|_| {
-            thread::sleep(Duration::from_millis(10));
-            is_so()
-        });
-        assert!(is_reached);
-    }
-
-    #[test]
-    fn a_signal_reaches_the_children_of_a_shell() {
-        let (tail, mut command) = (Tail::default(), Command::new("sh"));
-        let stray = if cfg!(target_os = "linux") {
-            "setsid"
-        } else {
-            ""
-        };
-        let script = format!("sleep 600 & {stray} sh -c 'echo started; exec sleep 600' & wait");
-        command.args(["-c", &script]);
-        let process = Process::start(command, &tail).unwrap();
-        until(|| tail.lines() == ["started"]);
-        assert!(!process.is_silent());
-        process.signal(Signal::KILL);
-        until(|| process.is_silent());
-    }
 
     #[test]
     fn the_tail_keeps_the_last_lines() {

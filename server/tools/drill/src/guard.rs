@@ -1,0 +1,153 @@
+//! The process that the drill puts above each of the user's commands, as a container has an init process.
+//!
+//! The guard passes SIGTERM on to all of the command's processes. It kills them when the command exits, and when its own
+//! stdin closes, which also happens if the drill is killed. On Linux it adopts orphans, so every process stays its
+//! descendant, whatever its session or environment. Elsewhere it reaches only the command's process group.
+
+use std::ffi::OsString;
+use std::io;
+use std::os::fd::AsFd as _;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use rustix::process::{
+    Pid, Signal, WaitOptions, getpgid, getpid, kill_process, kill_process_group,
+    test_kill_process_group, wait,
+};
+use tokio::io::AsyncReadExt as _;
+use tokio::net::unix::pipe;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::sleep;
+
+/// Leads the command's process group, and kills it if the guard itself is killed. The guard stays outside of that
+/// group, because scripts signal their own group with `kill 0`.
+const LEADER: &str = "read -r _; kill -s KILL 0";
+const INTERVAL: Duration = Duration::from_millis(20);
+/// Ends the attempts to kill a process that does not die, such as one of another user.
+const KILL_ROUNDS: usize = 250;
+
+/// Runs the command `words` with its output on stderr, and returns its raw wait status once all its processes have ended.
+pub async fn guard(words: &[OsString]) -> Result<i32> {
+    let mut terminations = signal(SignalKind::terminate())?;
+    let mut drill = pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)?;
+    // Some emulators refuse this. The process group and the descendants with a living parent are still found.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::set_child_subreaper(Some(getpid()));
+    let mut family = Family::start(words)?;
+    let mut is_terminating = false;
+    // A shell dies of SIGTERM while its child still shuts down.
+    while family.reap() && (family.status.is_none() || is_terminating) {
+        tokio::select! {
+            _ = terminations.recv() => {
+                is_terminating = true;
+                family.signal(Signal::TERM);
+            }
+            _ = drill.read_u8() => break,
+            () = sleep(INTERVAL) => {}
+        }
+    }
+    for _ in 0..KILL_ROUNDS {
+        if !family.reap() {
+            break;
+        }
+        family.signal(Signal::KILL);
+        sleep(INTERVAL).await;
+    }
+    family.status.context("the command cannot be killed")
+}
+
+/// A command and all the processes that it starts.
+struct Family {
+    leader: Child,
+    command: Child,
+    /// The command's raw wait status, once it has ended.
+    status: Option<i32>,
+}
+
+impl Family {
+    fn start(words: &[OsString]) -> Result<Self> {
+        let (program, arguments) = words.split_first().context("no command is given")?;
+        let leader = Command::new("/bin/sh")
+            .args(["-c", LEADER])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .process_group(0)
+            .spawn()?;
+        // Stdin stays open, because some applications run until it ends.
+        let command = Command::new(program)
+            .args(arguments)
+            .stdin(Stdio::piped())
+            .stdout(io::stderr())
+            .process_group(leader.id().cast_signed())
+            .spawn();
+        Ok(Self {
+            leader,
+            command: command.with_context(|| format!("cannot start {}", program.display()))?,
+            status: None,
+        })
+    }
+
+    /// Collects the processes that have ended, and returns whether any is left.
+    fn reap(&mut self) -> bool {
+        loop {
+            match wait(WaitOptions::NOHANG) {
+                Ok(Some((pid, status))) if pid == Pid::from_child(&self.command) => {
+                    self.status = Some(status.as_raw());
+                }
+                Ok(Some(_)) => {}
+                Ok(None) => return true,
+                // The guard has no children.
+                Err(_) => return test_kill_process_group(Pid::from_child(&self.leader)).is_ok(),
+            }
+        }
+    }
+
+    /// Sends `signal` once to each process. Those that have already ended make `kill` fail, which does no harm.
+    fn signal(&self, signal: Signal) {
+        let group = Pid::from_child(&self.leader);
+        let mut strays = descendants();
+        // Without `/proc`, the command is not among them.
+        let command = Pid::from_child(&self.command);
+        strays.extend((self.status.is_none() && !strays.contains(&command)).then_some(command));
+        strays.retain(|pid| getpgid(Some(*pid)) != Ok(group));
+        let _ = kill_process_group(group, signal);
+        for pid in strays {
+            let _ = kill_process(pid, signal);
+        }
+    }
+}
+
+/// The descendants of this process. Empty on a system without `/proc`.
+fn descendants() -> Vec<Pid> {
+    let with_parent = |entry: std::fs::DirEntry| {
+        let pid = Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
+        let stat = std::fs::read(entry.path().join("stat")).ok()?;
+        Some((pid, parent(&String::from_utf8_lossy(&stat))?))
+    };
+    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+    let mut others = Vec::from_iter(entries.filter_map(with_parent));
+    let mut found = vec![getpid()];
+    while let Some(index) = others.iter().position(|(_, parent)| found.contains(parent)) {
+        found.push(others.swap_remove(index).0);
+    }
+    found.split_off(1)
+}
+
+/// Reads `PID (NAME) STATE PARENT …`, where the name can have any characters.
+fn parent(stat: &str) -> Option<Pid> {
+    let (_, fields) = stat.rsplit_once(") ")?;
+    Pid::from_raw(fields.split(' ').nth(1)?.parse().ok()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_cannot_hide_the_parent() {
+        assert_eq!(parent("7 (a) S 1 (b) R 42 7 7 0"), Pid::from_raw(42));
+        assert_eq!(parent("1 (init) S 0 1 1 0"), None);
+    }
+}

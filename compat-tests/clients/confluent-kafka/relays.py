@@ -107,7 +107,7 @@ def forgetful() -> None:
             consumer.commit(asynchronous=False)
 
 
-def buffering(flushes_on_revoke: bool = False) -> None:
+def buffering(flushes_on_revoke: bool = False, handover: float = 0) -> None:
     """Sends its buffer 2 s after the first record. In a rebalance and at its shutdown, commits and drops it."""
     buffer: list[Message] = []
 
@@ -123,6 +123,8 @@ def buffering(flushes_on_revoke: bool = False) -> None:
     producer, consumer = Producer(SERVERS), subscribed(on_revoke=lambda *_: finish(flushes_on_revoke))
     while not stopping.is_set():
         if (message := consumer.poll(0.05)) is not None and not message.error():
+            if not buffer and stopping.wait(handover):
+                break
             due = due if buffer else time.monotonic() + 2
             buffer.append(message)
         elif time.monotonic() > due:
@@ -133,6 +135,11 @@ def buffering(flushes_on_revoke: bool = False) -> None:
 def flushing() -> None:
     """Correct: sends its buffer before it gives up its partitions."""
     buffering(flushes_on_revoke=True)
+
+
+def dawdling() -> None:
+    """Like `buffering`, but a shutdown does no harm in the first half second after a fetch."""
+    buffering(handover=0.5)
 
 
 def hanging() -> None:

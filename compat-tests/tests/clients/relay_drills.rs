@@ -77,19 +77,6 @@ fn drill(relay: &str, options: &str, expected: &[(&str, &str)], exit_code: i32) 
     report
 }
 
-/// Requires `verdict` from one of a few runs. A strike after a fetch is timed by the clock, so on a busy machine it can
-/// miss a bug. A correct application gets no second chance.
-#[track_caller]
-fn finds_after_a_fetch(relay: &str, options: &[&str], scenario: &str, verdict: &str) {
-    let options = [options, &["--scenario", scenario]].concat();
-    let mut verdicts = Vec::new();
-    let is_found = (0..5).any(|_| {
-        verdicts.push(row(&drill_with(relay, &options), scenario)["verdict"].clone());
-        verdicts.last().unwrap() == verdict
-    });
-    assert!(is_found, "{scenario}: {verdicts:?}");
-}
-
 #[track_caller]
 fn row<'a>(report: &'a Value, scenario: &str) -> &'a Value {
     let mut rows = report["scenarios"].as_array().unwrap().iter();
@@ -135,15 +122,23 @@ fn dropping_a_queue_in_a_rebalance_of_confluent_kafka_loses_records() {
 
 #[test]
 fn a_buffer_of_confluent_kafka_must_be_sent_before_its_partitions_are_given_up() {
-    for scenario in ["rebalance", "sigterm"] {
-        let options = ["--expect", "at-least-once", "--output", "out"];
-        finds_after_a_fetch("buffering", &options, scenario, "lost");
-    }
+    let expected = [("rebalance sigterm", "lost")];
+    drill("buffering", "--expect at-least-once", &expected, 1);
     drill(
         "flushing",
         "--expect at-least-once",
         &[("rebalance sigterm", "passed")],
         0,
+    );
+}
+
+#[test]
+fn a_fault_is_repeated_until_confluent_kafka_has_the_fetched_records_in_hand() {
+    drill(
+        "dawdling",
+        "--expect at-least-once",
+        &[("sigterm", "lost")],
+        1,
     );
 }
 
@@ -170,12 +165,11 @@ fn confluent_kafka_with_offsets_in_its_own_store_is_killed_after_a_fetch() {
         "--check",
         check,
     ];
-    finds_after_a_fetch("bookmarking", &options, "sigkill", "check_failed");
-    let report = drill_with(
-        "counting",
-        &[&options[..], &["--scenario", "sigkill"]].concat(),
-    );
-    assert_eq!(row(&report, "sigkill")["verdict"], "passed", "{report:#}");
+    let options = [&options[..], &["--scenario", "sigkill"]].concat();
+    for (relay, verdict) in [("bookmarking", "check_failed"), ("counting", "passed")] {
+        let report = drill_with(relay, &options);
+        assert_eq!(row(&report, "sigkill")["verdict"], verdict, "{report:#}");
+    }
 }
 
 #[test]

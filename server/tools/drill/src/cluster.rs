@@ -67,7 +67,7 @@ pub(crate) struct Offset {
     pub(crate) topic: String,
     pub(crate) partition: i32,
     pub(crate) offset: Option<i64>,
-    /// The number of records in a Produce request.
+    /// The number of records in a Produce request, or in the response to a Fetch.
     pub(crate) records: Option<i64>,
 }
 

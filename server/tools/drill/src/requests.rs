@@ -83,6 +83,10 @@ pub(crate) struct Log {
     pub(crate) positions: BTreeMap<TopicPartition, i64>,
     /// The lowest of those offsets.
     pub(crate) lowest: BTreeMap<TopicPartition, i64>,
+    /// The id of each partition's latest fetch, until it is answered.
+    fetching: BTreeMap<TopicPartition, u64>,
+    /// The partitions for which a fetch has returned records, since the application last started or this was cleared.
+    pub(crate) served: BTreeSet<TopicPartition>,
     /// The topics whose offsets each group has asked for or committed, since the application last started.
     pub(crate) groups: BTreeMap<String, BTreeSet<String>>,
     /// Set from a restart until the application names a group, which may have a new name.
@@ -94,13 +98,16 @@ pub(crate) struct Log {
 impl Log {
     /// The id from which the cluster's log has to be read next.
     pub(crate) fn wanted(&self) -> u64 {
-        self.open.keys().next().map_or(self.last + 1, |id| *id)
+        let unanswered = self.open.keys().chain(self.fetching.values());
+        unanswered.min().map_or(self.last + 1, |id| *id)
     }
 
     pub(crate) fn on_restart(&mut self) {
         self.positions.clear();
         self.lowest.clear();
         self.open.clear();
+        self.fetching.clear();
+        self.served.clear();
         self.has_old_groups = true;
     }
 
@@ -114,6 +121,9 @@ impl Log {
                 self.open.retain(|_, time| request.time - *time < OPEN_MS);
                 self.learn(&request);
             }
+            if request.api == "Fetch" {
+                self.follow_fetch(&request, is_new);
+            }
             if (is_new && request.may_be_told()) || self.open.remove(&request.id).is_some() {
                 has_written |= request.answered && request.is_write();
                 if !request.answered && request.fault != Some(FaultKind::Disconnect) {
@@ -123,6 +133,20 @@ impl Log {
             }
         }
         has_written
+    }
+
+    fn follow_fetch(&mut self, request: &Request, is_new: bool) {
+        for it in &request.partitions {
+            let partition = TopicPartition::new(&*it.topic, it.partition);
+            if is_new {
+                self.fetching.insert(partition.clone(), request.id);
+            }
+            if request.answered && self.fetching.get(&partition) == Some(&request.id) {
+                self.fetching.remove(&partition);
+                self.served
+                    .extend((it.records > Some(0)).then_some(partition));
+            }
+        }
     }
 
     fn learn(&mut self, request: &Request) {
@@ -204,6 +228,30 @@ mod tests {
                 && log.struck(1, "Produce").is_none()
         );
         assert_eq!(log.habits.written["out"], 3);
+    }
+
+    #[test]
+    fn a_fetch_serves_its_partition_once_and_only_with_records() {
+        let fetch = |id, records: Option<i64>| Request {
+            id,
+            api: "Fetch".to_owned(),
+            partitions: vec![Offset {
+                topic: "in".to_owned(),
+                partition: 0,
+                offset: Some(0),
+                records,
+            }],
+            answered: records.is_some(),
+            ..Request::default()
+        };
+        let mut log = Log::default();
+        log.add(vec![fetch(1, Some(0)), fetch(2, None)]);
+        assert!(log.served.is_empty() && log.wanted() == 2);
+        log.add(vec![fetch(2, Some(3))]);
+        assert!(log.served.len() == 1 && log.wanted() == 3);
+        log.served.clear();
+        log.add(vec![fetch(2, Some(3))]);
+        assert!(log.served.is_empty());
     }
 
     #[test]

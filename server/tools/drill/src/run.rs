@@ -181,6 +181,14 @@ impl<'a> Run<'a> {
         self.ends.keys().filter(is_fetched).count()
     }
 
+    /// How many records the application has sent to the output topics.
+    pub(crate) fn written(&self) -> i64 {
+        let outputs = self.arguments.output.iter();
+        outputs
+            .filter_map(|it| self.log.habits.written.get(it))
+            .sum()
+    }
+
     /// Starts the application unless it has been started, and waits until it reads. Input that came earlier would be
     /// skipped by a consumer that begins at the end.
     pub(crate) async fn begin(&mut self) -> Result<(), Halt> {
@@ -320,13 +328,11 @@ impl<'a> Run<'a> {
     fn note_progress(&mut self, was_committed: bool) {
         let (now, old) = (self.clock.now(), self.progress);
         let positions = self.ends.keys().filter_map(|it| self.log.positions.get(it));
-        let outputs = self.arguments.output.iter();
-        let written = outputs.filter_map(|it| self.log.habits.written.get(it));
         let is_endless = self.application.exits.len() > MANY_EXITS
             || (self.committed_at).is_some_and(|at| now > at + 5 * self.pace.timeout);
         let new = Progress {
             fetched: old.fetched.max(positions.sum()),
-            written: (written.sum::<i64>()).min(MANY_WRITES * self.input.count() as i64),
+            written: self.written().min(MANY_WRITES * self.input.count() as i64),
             output: if is_endless {
                 old.output
             } else {

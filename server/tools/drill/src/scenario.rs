@@ -36,8 +36,8 @@ pub(crate) enum Step {
     Strike(Target, Fault),
     /// Writes the next part of the input.
     Feed,
-    /// Writes the next part of the input, and waits until the application has just fetched it.
-    Deliver,
+    /// Writes the next part of the input, and performs this step when the application has just fetched it.
+    Deliver(&'static Step),
     /// Holds a heartbeat, whose response can then tell the consumer of a fault without delay.
     HoldHeartbeat,
     Wait(Duration),
@@ -90,10 +90,10 @@ impl Scenario {
     pub(crate) fn steps_after_fetch(&self) -> Option<&'static [Step]> {
         use Step::{Deliver, Evict, HoldHeartbeat, Kill, Rebalance, Strike, Terminate, WarmUp};
         match self.steps {
-            [.., Rebalance] => Some(&[WarmUp, HoldHeartbeat, Deliver, Rebalance]),
-            [.., Evict] => Some(&[WarmUp, HoldHeartbeat, Deliver, Evict]),
-            [.., Terminate] => Some(&[WarmUp, Deliver, Terminate]),
-            [_, Strike(Target::Work, _), .., Kill] => Some(&[WarmUp, Deliver, Kill]),
+            [.., Rebalance] => Some(&[WarmUp, HoldHeartbeat, Deliver(&Rebalance)]),
+            [.., Evict] => Some(&[WarmUp, HoldHeartbeat, Deliver(&Evict)]),
+            [.., Terminate] => Some(&[WarmUp, Deliver(&Terminate)]),
+            [_, Strike(Target::Work, _), .., Kill] => Some(&[WarmUp, Deliver(&Kill)]),
             _ => None,
         }
     }

@@ -20,9 +20,14 @@ const LEADER: i32 = 2;
 const COORDINATOR: i32 = 1;
 /// Time for a client to act on a response.
 const REACTION: Duration = Duration::from_millis(500);
-/// Time for a client to hand fetched records to the application.
+/// Time for a client to hand fetched records to the application, and the times to try if that was too short.
 const HANDOVER: Duration = Duration::from_millis(100);
-/// How long a write stays held after SIGTERM, and how long a consumer has to find a new partition by itself.
+const LATER_HANDOVERS: [Duration; 3] = [
+    Duration::from_millis(300),
+    Duration::from_millis(900),
+    Duration::from_millis(2700),
+];
+/// How long a write stays held after SIGTERM, and how long a consumer has to fetch new input or find a new partition.
 const SHORT_WAIT: Duration = Duration::from_secs(3);
 
 /// The requests that a target stands for in one application.
@@ -66,6 +71,7 @@ fn aim(target: Target, reference: &Reference) -> Result<Aim, Halt> {
 pub(crate) fn check_reachable(steps: &[Step], reference: &Reference) -> Result<(), Halt> {
     steps.iter().try_for_each(|step| match step {
         Step::Strike(target, _) => aim(*target, reference).map(drop),
+        Step::Deliver(fault) => check_reachable(&[**fault], reference),
         Step::Rebalance | Step::Evict if reference.habits.joined.is_empty() => {
             Err(Halt::NotReached("the application joins no group"))
         }
@@ -111,7 +117,7 @@ impl Performer<'_, '_> {
             Step::WarmUp => run.warm_up().await,
             Step::Strike(target, fault) => self.strike(target, fault).await,
             Step::Feed => run.feed(1).await,
-            Step::Deliver => self.deliver().await,
+            Step::Deliver(fault) => self.deliver(*fault).await,
             Step::HoldHeartbeat => self.hold_heartbeat().await,
             Step::Wait(time) => run.wait_at_most(time, |_| false).await.map(drop),
             Step::AllowCommit => {
@@ -255,18 +261,50 @@ impl Performer<'_, '_> {
         Ok(())
     }
 
-    async fn deliver(&mut self) -> Result<(), Halt> {
+    /// No request shows when a client hands fetched records to the application, but a fault that came too early shows
+    /// afterwards: the application has written nothing, and fetches the records again. The fault is then repeated, each
+    /// time later after that fetch.
+    async fn deliver(&mut self, fault: Step) -> Result<(), Halt> {
         let run = &mut *self.run;
         self.mark = run.log.last;
+        let written = run.written();
+        let has_acted = |run: &Run<'_>| run.written() > written || run.seen.is_committed;
+        let is_served = |run: &Run<'_>| run.ends.keys().any(|it| run.log.served.contains(it));
+        let has_fetched = |run: &Run<'_>| {
+            run.application.is_running() && (is_served(run) || run.standing().is_fetched)
+        };
+        run.log.served.clear();
         run.feed(1).await?;
-        // Most clients ask for the next records as soon as they have these. The others ask only after their work.
-        run.wait_at_most(REACTION, |run| run.standing().is_fetched)
-            .await?;
+        // Some clients do not fetch while their heartbeat is held.
+        run.wait_at_most(SHORT_WAIT, has_fetched).await?;
         run.wait_at_most(HANDOVER, |_| false).await?;
+        self.interrupt(fault).await?;
+        for handover in LATER_HANDOVERS {
+            let run = &mut *self.run;
+            run.wait(|run| has_acted(run) || has_fetched(run)).await?;
+            if !is_served(run) || run.wait_at_most(handover, has_acted).await? {
+                break;
+            }
+            self.mark = run.log.last;
+            match self.interrupt(fault).await {
+                Err(Halt::NotReached(_)) => break,
+                result => result?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Performs `fault` on an application that has just fetched records, and forgets where it was reading.
+    async fn interrupt(&mut self, fault: Step) -> Result<(), Halt> {
+        let run = &mut *self.run;
         if !run.application.is_running() {
             return Err(Halt::NotReached("the application ended before the fault"));
         }
         (run.is_holding, run.has_fault_after_fetch) = (true, true);
+        run.log.served.clear();
+        Box::pin(self.step(fault)).await?;
+        self.run.read_log().await?;
+        self.run.log.positions.clear();
         Ok(())
     }
 

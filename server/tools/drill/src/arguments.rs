@@ -71,7 +71,7 @@ pub struct DrillArguments {
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_533))]
     pub(crate) port: Option<u16>,
 
-    /// How many scenarios run at once [default: 6 for each core, or 1 with --check, --reset or a fixed port]
+    /// How many scenarios run at once [default: 8 for each core, or 1 with --check, --reset or a fixed port]
     #[arg(long, value_name = "N", conflicts_with = "port", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) jobs: Option<u16>,
 

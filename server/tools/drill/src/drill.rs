@@ -5,6 +5,9 @@ use std::num::NonZero;
 
 use anyhow::{Result, ensure};
 use futures_util::StreamExt as _;
+use futures_util::future::OptionFuture;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::Semaphore;
 
 use crate::arguments::DrillArguments;
 use crate::input::{Input, PARTS};
@@ -15,8 +18,8 @@ use crate::scenario::{SCENARIOS, Scenario, Step};
 use crate::steps::{Performer, check_reachable};
 use crate::verdict::{Comparison, Course, Evidence, Verdict, verdict};
 
-/// A scenario mostly waits.
-const JOBS_PER_CORE: usize = 6;
+/// A run mostly waits. With two cores, all runs of a drill overlap.
+const JOBS_PER_CORE: usize = 8;
 
 /// One line on a terminal, which is rewritten as the drill goes on, and erased at its end.
 struct Status;
@@ -53,10 +56,11 @@ async fn fill(arguments: &DrillArguments, report: &mut Report) -> Result<()> {
         arguments.scenario.is_empty() || arguments.scenario.iter().any(|name| name == it.name)
     };
     let chosen = Vec::from_iter(SCENARIOS.iter().filter(is_chosen));
-    let jobs = jobs(arguments)?.min(chosen.len());
+    let jobs = jobs(arguments)?;
+    let is_parallel = jobs > 1 && chosen.len() > 1;
     let input = Input::read(arguments).await?;
     report.input_records = input.count();
-    let mut reference = match Box::pin(Reference::take(arguments, &input, jobs > 1)).await? {
+    let mut reference = match Box::pin(Reference::take(arguments, &input, is_parallel)).await? {
         Ok(reference) => reference,
         Err(row) => {
             report.scenarios.push(*row);
@@ -66,19 +70,19 @@ async fn fill(arguments: &DrillArguments, report: &mut Report) -> Result<()> {
     report.output_records = (!arguments.output.is_empty()).then(|| reference.expected.count());
     report.notes = std::mem::take(&mut reference.notes);
 
+    let jobs = Semaphore::new(if reference.can_run_side_by_side {
+        jobs
+    } else {
+        1
+    });
     let rows = chosen.iter().map(|scenario| async {
-        let row = Box::pin(try_scenario(arguments, &input, &reference, scenario)).await;
+        let row = Box::pin(try_scenario(arguments, &input, &reference, scenario, &jobs)).await;
         row.unwrap_or_else(|error| {
             let reason = Some(format!("{error:#}"));
             Row::of(scenario, Verdict::NotJudged, &Comparison::default(), reason)
         })
     });
-    let jobs = if reference.can_run_side_by_side {
-        jobs
-    } else {
-        1
-    };
-    let mut rows = futures_util::stream::iter(rows).buffer_unordered(jobs);
+    let mut rows = FuturesUnordered::from_iter(rows);
     status.show(&format!("0 of {} scenarios are done", chosen.len()));
     while let Some(row) = rows.next().await {
         let (done, all) = (report.scenarios.len() + 1, chosen.len());
@@ -112,8 +116,12 @@ async fn try_scenario(
     input: &Input,
     reference: &Reference,
     scenario: &'static Scenario,
+    jobs: &Semaphore,
 ) -> Result<Row> {
-    let attempt = |steps| Box::pin(attempt(arguments, input, reference, scenario, steps));
+    let attempt = async |steps: Vec<Step>| {
+        let _job = jobs.acquire().await?;
+        Box::pin(attempt(arguments, input, reference, scenario, steps)).await
+    };
     let is_reachable = |steps: &&[Step]| check_reachable(steps, reference).is_ok();
     let after_fetch = scenario.steps_after_fetch();
     let steps = Some(scenario.steps).filter(is_reachable).or(after_fetch);
@@ -127,17 +135,21 @@ async fn try_scenario(
             reason,
         ));
     }
-    let (mut row, has_missed) = attempt(steps.to_vec()).await?;
+    let again = after_fetch.filter(|it| scenario.is_orderly() && *it != steps);
+    let second = OptionFuture::from(again.map(|it| attempt(it.to_vec())));
+    let (first, second) = tokio::join!(attempt(steps.to_vec()), second);
+    let (mut row, has_missed) = first?;
     if has_missed && row.verdict == Verdict::FaultNotReached && steps.contains(&Step::WarmUp) {
         // An application that filters may have output only for the part that the warm-up takes.
         let steps = steps.iter().filter(|step| **step != Step::WarmUp);
         row = attempt(steps.copied().collect()).await?.0;
     }
-    if let Some(again) = after_fetch.filter(|it| scenario.is_orderly() && *it != steps)
-        && row.verdict == Verdict::Passed
-    {
-        let (second, _) = attempt(again.to_vec()).await?;
-        if second.verdict.needs_explaining() {
+    // A time-out in one run must not hide the evidence from the other.
+    if let Some(second) = second.filter(|_| !row.verdict.is_broken()) {
+        let (second, _) = second?;
+        if second.verdict.is_broken()
+            || (second.verdict.needs_explaining() && !row.verdict.needs_explaining())
+        {
             return Ok(second);
         }
     }

@@ -115,7 +115,20 @@ impl Pace {
         (self.timing.gap + SECOND).clamp(CLIENT_INTERVAL, STREAMS_INTERVAL)
     }
 
-    /// Whether the application is ready for more input. Being wrong only moves the fault.
+    /// Whether the application is ready for more input. Being wrong only moves the fault, so this does not wait for
+    /// several rounds of a commit timer.
+    pub(crate) fn is_ready(&self, now: Standing) -> bool {
+        let timing = &self.timing;
+        let pause = CLIENT_INTERVAL.max(timing.gap + SECOND.max(2 * timing.output_gap));
+        self.has_digested(now) || (now.is_fetched && now.quiet >= pause)
+    }
+
+    /// Whether the output has paused for longer than it does within a batch.
+    pub(crate) fn has_output_paused(&self, now: Standing) -> bool {
+        now.is_fetched && now.quiet >= SECOND.max(3 * self.timing.output_gap)
+    }
+
+    /// Whether the application has done all that it will do with its input so far.
     pub(crate) fn has_digested(&self, now: Standing) -> bool {
         (now.is_committed && now.quiet >= MOMENT) || (now.is_fetched && now.quiet >= self.idle())
     }
@@ -221,6 +234,15 @@ mod tests {
         assert!(pace(0).is_scenario_over(after(0, false), AtLeastOnce, true));
         assert!(!pace(0).is_scenario_over(after(2, false), ExactlyOnce, true));
         assert!(pace(0).is_scenario_over(after(2, true), ExactlyOnce, true));
+    }
+
+    #[test]
+    fn a_commit_timer_delays_the_verdict_more_than_the_input() {
+        let mut timed = pace(0);
+        timed.timing.gap = 5 * SECOND;
+        assert!(!timed.is_ready(after(5, false)) && timed.is_ready(after(6, false)));
+        assert!(!timed.is_scenario_over(after(14, false), ExactlyOnce, true));
+        assert!(!pace(5).is_ready(after(14, false)));
     }
 
     #[test]

@@ -47,7 +47,13 @@ pub(crate) const LEFT_OVER: &str = "--check passes before the application has ru
 /// Feeds the input, and waits for all output.
 async fn play(run: &mut Run<'_>, is_in_parts: bool) -> Result<(), Halt> {
     if is_in_parts {
-        run.warm_up().await?;
+        run.feed(1).await?;
+        // Output shows that a batch has ended, so its commit need not be awaited.
+        run.wait(|run| {
+            let (pace, now) = (&run.pace, run.standing());
+            pace.is_ready(now) || (run.seen.distinct() > 0 && pace.has_output_paused(now))
+        })
+        .await?;
     }
     run.feed(PARTS).await?;
     loop {

@@ -9,6 +9,8 @@ use crate::cluster::Offset;
 
 /// A request that stays unanswered for this long is not asked for again. Its connection may be gone.
 const OPEN_MS: i64 = 45_000;
+/// A share consumer has no position, and counts as being at the end.
+const SHARE_POSITION: i64 = i32::MAX as i64;
 
 /// An entry of the test cluster's request log.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -111,6 +113,11 @@ impl Log {
         self.has_old_groups = true;
     }
 
+    /// The next fetches tell the positions anew. Those of a share consumer need not name their partitions again.
+    pub(crate) fn forget_positions(&mut self) {
+        self.positions.retain(|_, it| *it == SHARE_POSITION);
+    }
+
     /// Takes new entries and newer states of known ones. Returns whether a write has been answered.
     pub(crate) fn add(&mut self, requests: Vec<Request>) -> bool {
         let mut has_written = false;
@@ -157,10 +164,9 @@ impl Log {
         }
         for it in &request.partitions {
             match &*request.api {
-                // A share consumer has no position, and counts as being at the end.
                 "Fetch" | "ShareFetch" => {
                     let partition = TopicPartition::new(&*it.topic, it.partition);
-                    let position = it.offset.unwrap_or(i32::MAX.into());
+                    let position = it.offset.unwrap_or(SHARE_POSITION);
                     let lowest = self.lowest.entry(partition.clone()).or_insert(position);
                     *lowest = it.offset.unwrap_or_default().min(*lowest);
                     self.positions.insert(partition, position);

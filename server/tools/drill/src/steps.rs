@@ -96,8 +96,7 @@ impl Performer<'_, '_> {
         // The last part waits until the application has recovered, so that even one that has skipped records commits.
         if run.fed_parts < PARTS {
             run.feed(PARTS - 1 - run.fed_parts).await?;
-            run.wait(|run| run.pace.has_digested(run.standing()))
-                .await?;
+            run.wait(|run| run.pace.is_ready(run.standing())).await?;
             run.feed(1).await?;
         }
         loop {
@@ -114,7 +113,10 @@ impl Performer<'_, '_> {
     async fn step(&mut self, step: Step) -> Result<(), Halt> {
         let run = &mut *self.run;
         match step {
-            Step::WarmUp => run.warm_up().await,
+            Step::WarmUp => {
+                run.feed(1).await?;
+                run.wait(|run| run.pace.is_ready(run.standing())).await
+            }
             Step::Strike(target, fault) => self.strike(target, fault).await,
             Step::Feed => run.feed(1).await,
             Step::Deliver(fault) => self.deliver(*fault).await,
@@ -304,7 +306,7 @@ impl Performer<'_, '_> {
         run.log.served.clear();
         Box::pin(self.step(fault)).await?;
         self.run.read_log().await?;
-        self.run.log.positions.clear();
+        self.run.log.forget_positions();
         Ok(())
     }
 
@@ -420,12 +422,5 @@ impl Performer<'_, '_> {
         run.cluster.call("heal_links", json!({})).await?;
         // A topic may have no other replica, or need all three.
         Ok(run.cluster.call("start_broker", leader).await?)
-    }
-}
-
-impl Run<'_> {
-    pub(crate) async fn warm_up(&mut self) -> Result<(), Halt> {
-        self.feed(1).await?;
-        self.wait(|run| run.pace.has_digested(run.standing())).await
     }
 }

@@ -190,6 +190,16 @@ def stamping() -> None:
         consumer.commit(asynchronous=False)
 
 
+def bundling() -> None:
+    """Correct: joins four records into one, or fewer after 3 s."""
+    producer, consumer = Producer(SERVERS), subscribed()
+    while True:
+        if batch := consumer.consume(4, 3):
+            producer.produce("out", b" ".join(message.value() for message in batch))
+            producer.flush()
+            consumer.commit(asynchronous=False)
+
+
 def storing() -> None:
     """Appends to a file, and commits afterwards."""
     consumer = subscribed()

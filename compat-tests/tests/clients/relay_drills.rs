@@ -255,6 +255,14 @@ fn timestamps_in_the_output_of_confluent_kafka_need_an_id() {
 }
 
 #[test]
+fn output_of_confluent_kafka_that_depends_on_a_batch_timer_gives_no_reference() {
+    let options = "--output out --expect at-least-once --scenario lost-ack";
+    let report = drill_with("bundling", &Vec::from_iter(options.split(' ')));
+    let detail = row(&report, "no-fault")["detail"].as_str().unwrap();
+    assert!(detail.starts_with("two runs without faults"), "{detail}");
+}
+
+#[test]
 fn a_check_judges_what_confluent_kafka_stores_elsewhere() {
     let check = r#"echo "rows: $(wc -l <"$TMPDIR/rows")"; [ "$(wc -l <"$TMPDIR/rows")" -eq 24 ]"#;
     let options = "--expect exactly-once --jobs 2 --scenario sigkill --scenario sigkill-before-commit --check";

@@ -123,11 +123,6 @@ impl Pace {
         self.has_digested(now) || (now.is_fetched && now.quiet >= pause)
     }
 
-    /// Whether the output has paused for longer than it does within a batch.
-    pub(crate) fn has_output_paused(&self, now: Standing) -> bool {
-        now.is_fetched && now.quiet >= SECOND.max(3 * self.timing.output_gap)
-    }
-
     /// Whether the application has done all that it will do with its input so far.
     pub(crate) fn has_digested(&self, now: Standing) -> bool {
         (now.is_committed && now.quiet >= MOMENT) || (now.is_fetched && now.quiet >= self.idle())

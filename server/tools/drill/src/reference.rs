@@ -44,17 +44,19 @@ struct Sample {
 pub(crate) const LEFT_OVER: &str = "--check passes before the application has run, so an earlier run has left its \
     result behind; clear it with --reset";
 
-/// Feeds the input, and waits for all output.
-async fn play(run: &mut Run<'_>, is_in_parts: bool) -> Result<(), Halt> {
-    if is_in_parts {
-        run.feed(1).await?;
-        // Output shows that a batch has ended, so its commit need not be awaited.
-        run.wait(|run| {
-            let (pace, now) = (&run.pace, run.standing());
-            pace.is_ready(now) || (run.seen.distinct() > 0 && pace.has_output_paused(now))
-        })
+/// Like [`play`], but lets the application finish the first part on its own, as in a scenario. If it writes one record
+/// for each that it reads, their number shows that no timer holds any back, and the commit need not be awaited.
+async fn play_in_parts(run: &mut Run<'_>, is_one_to_one: bool) -> Result<(), Halt> {
+    run.feed(1).await?;
+    let fed = run.ends.values().sum::<i64>() as usize;
+    let has_all = |run: &Run<'_>| is_one_to_one && run.seen.records().count() >= fed;
+    run.wait(|run| has_all(run) || run.pace.is_ready(run.standing()))
         .await?;
-    }
+    play(run).await
+}
+
+/// Feeds the input, and waits for all output.
+async fn play(run: &mut Run<'_>) -> Result<(), Halt> {
     run.feed(PARTS).await?;
     loop {
         run.check_if_due().await?;
@@ -148,15 +150,17 @@ impl Reference {
         let mut run = Run::new(arguments, input, pace).await?;
         run.run_check().await?;
         let has_strict_check = !run.is_checked();
-        if let Err(halt) = play(&mut run, false).await {
+        if let Err(halt) = play(&mut run).await {
             return Ok(Err(halted(&mut run, halt).await));
         }
         pace = run.pace;
+        let is_one_to_one = run.seen.records().count() == input.count();
         let mut beside = None;
         if wants_side_by_side {
             let mut second = Run::new(arguments, input, pace).await?;
             second.must_not_crash = true;
-            beside = play(&mut second, true).await.is_ok().then_some(second);
+            let played = play_in_parts(&mut second, is_one_to_one).await;
+            beside = played.is_ok().then_some(second);
         }
         let first = match sample(&mut run).await {
             Ok(sample) => sample,
@@ -171,7 +175,7 @@ impl Reference {
                 let mut run = Run::new(arguments, input, pace).await?;
                 run.run_check().await?;
                 anyhow::ensure!(!(has_strict_check && run.is_checked()), LEFT_OVER);
-                let played = play(&mut run, true).await;
+                let played = play_in_parts(&mut run, is_one_to_one).await;
                 (run, played)
             }
         };

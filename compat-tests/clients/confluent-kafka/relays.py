@@ -210,7 +210,7 @@ def storing() -> None:
         consumer.commit(asynchronous=False)
 
 
-def bookmarking(is_ahead: bool = True) -> None:
+def bookmarking(is_ahead: bool = True, pause: float = 2) -> None:
     """Has no group. Notes its offset in a file, and appends the rows to another one 2 s later."""
     rows, bookmark = Path(os.environ["TMPDIR"], "rows"), Path(os.environ["TMPDIR"], "bookmark")
     rows.touch()
@@ -222,13 +222,20 @@ def bookmarking(is_ahead: bool = True) -> None:
         batch = consumer.consume(1) + consumer.consume(100, 0)
         with bookmark.open("ab") as file:
             file.write(b"\n" * len(batch))
-        time.sleep(2 if is_ahead else 0.3)
+        time.sleep(pause)
         with rows.open("ab") as file:
             file.write(b"".join(message.value() + b"\n" for message in batch))
 
 
 def counting() -> None:
     """Correct: resumes after the rows that it has stored."""
+    bookmarking(is_ahead=False, pause=0.3)
+
+
+def recovering() -> None:
+    """Correct: like `counting`, but takes long for a batch, and longer for a restart."""
+    if Path(os.environ["TMPDIR"], "rows").exists():
+        time.sleep(13)
     bookmarking(is_ahead=False)
 
 

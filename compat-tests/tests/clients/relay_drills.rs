@@ -173,6 +173,15 @@ fn confluent_kafka_with_offsets_in_its_own_store_is_killed_after_a_fetch() {
 }
 
 #[test]
+fn slow_restarts_of_confluent_kafka_do_not_add_up_to_a_time_out() {
+    let options = "--expect exactly-once --timeout 20 --scenario sigkill --check";
+    let mut options = Vec::from_iter(options.split(' '));
+    options.push(r#"[ "$(wc -l <"$TMPDIR/rows")" -eq 24 ]"#);
+    let report = drill_with("recovering", &options);
+    assert_eq!(row(&report, "sigkill")["verdict"], "passed", "{report:#}");
+}
+
+#[test]
 fn confluent_kafka_without_idempotence_doubles_and_reorders() {
     let expected = [
         ("lost-ack sigkill-before-commit", "doubled"),

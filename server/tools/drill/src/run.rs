@@ -250,6 +250,10 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
+    pub(crate) fn renew_patience(&mut self) {
+        self.progress_at = self.clock.now();
+    }
+
     /// Waits until `is_so`, for as long as the application makes progress.
     pub(crate) async fn wait(&mut self, is_so: impl Fn(&Self) -> bool) -> Result<(), Halt> {
         while !is_so(self) {
@@ -460,7 +464,7 @@ impl<'a> Run<'a> {
         self.application.start()?;
         let is_decided = |run: &Self| run.fetched_partitions() > 0 || !run.application.is_running();
         self.wait_at_most(self.pace.patience(), is_decided).await?;
-        self.progress_at = self.clock.now();
+        self.renew_patience();
         let grace = self.pace.grace();
         self.wait_at_most(self.pace.patience(), |run| run.standing().quiet >= grace)
             .await?;

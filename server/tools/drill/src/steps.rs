@@ -304,6 +304,8 @@ impl Performer<'_, '_> {
         }
         (run.is_holding, run.has_fault_after_fetch) = (true, true);
         run.log.served.clear();
+        // Reading the same records again is no progress, and each recovery may take as long as the first.
+        run.renew_patience();
         Box::pin(self.step(fault)).await?;
         self.run.read_log().await?;
         self.run.log.forget_positions();

@@ -60,7 +60,10 @@ pub async fn guard(words: &[OsString]) -> Result<i32> {
 
 /// A command and all the processes that it starts.
 struct Family {
-    leader: Child,
+    /// Keeps the leader's stdin open.
+    _leader: Child,
+    /// The leader's process group, until it is empty and its id may go to a stranger.
+    group: Option<Pid>,
     command: Child,
     /// The command's raw wait status, once it has ended.
     status: Option<i32>,
@@ -83,7 +86,8 @@ impl Family {
             .process_group(leader.id().cast_signed())
             .spawn();
         Ok(Self {
-            leader,
+            group: Some(Pid::from_child(&leader)),
+            _leader: leader,
             command: command.with_context(|| format!("cannot start {}", program.display()))?,
             status: None,
         })
@@ -91,28 +95,31 @@ impl Family {
 
     /// Collects the processes that have ended, and returns whether any is left.
     fn reap(&mut self) -> bool {
-        loop {
+        let has_children = loop {
             match wait(WaitOptions::NOHANG) {
                 Ok(Some((pid, status))) if pid == Pid::from_child(&self.command) => {
                     self.status = Some(status.as_raw());
                 }
                 Ok(Some(_)) => {}
-                Ok(None) => return true,
-                // The guard has no children.
-                Err(_) => return test_kill_process_group(Pid::from_child(&self.leader)).is_ok(),
+                Ok(None) => break true,
+                Err(_) => break false,
             }
-        }
+        };
+        self.group
+            .take_if(|it| test_kill_process_group(*it).is_err());
+        has_children || self.group.is_some()
     }
 
     /// Sends `signal` once to each process. Those that have already ended make `kill` fail, which does no harm.
     fn signal(&self, signal: Signal) {
-        let group = Pid::from_child(&self.leader);
         let mut strays = descendants();
         // Without `/proc`, the command is not among them.
         let command = Pid::from_child(&self.command);
         strays.extend((self.status.is_none() && !strays.contains(&command)).then_some(command));
-        strays.retain(|pid| getpgid(Some(*pid)) != Ok(group));
-        let _ = kill_process_group(group, signal);
+        if let Some(group) = self.group {
+            strays.retain(|pid| getpgid(Some(*pid)) != Ok(group));
+            let _ = kill_process_group(group, signal);
+        }
         for pid in strays {
             let _ = kill_process(pid, signal);
         }
@@ -144,6 +151,27 @@ fn parent(stat: &str) -> Option<Pid> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// No other test of this crate may start a process, because the family reaps and signals all children.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn an_empty_group_is_forgotten_while_the_command_still_runs() {
+        let mut family = Family::start(&["setsid", "cat"].map(OsString::from)).unwrap();
+        let (group, command) = (family.group.unwrap(), Pid::from_child(&family.command));
+        while getpgid(Some(command)) == Ok(group) {
+            std::thread::sleep(INTERVAL);
+        }
+        kill_process_group(group, Signal::KILL).unwrap();
+        while family.reap() && test_kill_process_group(group).is_ok() {
+            std::thread::sleep(INTERVAL);
+        }
+        assert!(family.reap() && family.group.is_none());
+        family.signal(Signal::KILL);
+        while family.reap() {
+            std::thread::sleep(INTERVAL);
+        }
+        assert_eq!(family.status, Some(Signal::KILL.as_raw()));
+    }
 
     #[test]
     fn a_name_cannot_hide_the_parent() {

@@ -352,6 +352,15 @@ mod without_confluent_kafka {
     }
 
     #[test]
+    fn the_arguments_of_the_application_are_not_taken_for_our_own() {
+        let (mut command, _folder) = command(&OPTIONS);
+        command.args(["echo", "--console", "8080"]);
+        let report = report(command);
+        let output = &row(&report, "no-fault")["failure"]["application_output"];
+        assert_eq!(output[0], "--console 8080", "{report:#}");
+    }
+
+    #[test]
     fn an_application_that_exits_takes_its_daemon_with_it() {
         let (mut command, folder) = command(&OPTIONS);
         let script = "kill -0 $(cat daemon) && touch survived; env -i setsid sleep 600 & echo $! >daemon; sleep 0.2";

@@ -233,6 +233,7 @@ fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, cla
     for flag in ["--console", "--schema-registry"] {
         let port = arguments
             .windows(2)
+            .take_while(|pair| pair[0] != "--")
             .find(|pair| pair[0] == flag && !Path::new(&pair[1]).exists());
         if let Some(port) = port.and_then(|pair| pair[1].to_str()?.parse::<u16>().ok()) {
             return Err(refuse(format!(

@@ -10,7 +10,8 @@ use super::{definition, definition_of_tool, scripts};
 
 /// The script for a shell: for `highwater`, and for every name under which it is one of Kafka's scripts.
 pub(super) fn script(shell: Shell) -> String {
-    let mut script = of(shell, with_short_forms(definition()), "highwater");
+    let program = with_short_forms(without_hidden_commands(&definition()));
+    let mut script = of(shell, program, "highwater");
     for name in scripts::names() {
         let tool = scripts::named_by_program(&OsString::from(&name));
         if let Some(definition) = tool.and_then(|tool| definition_of_tool(&tool)) {
@@ -19,6 +20,15 @@ pub(super) fn script(shell: Shell) -> String {
         }
     }
     script
+}
+
+/// The generator would offer them, and a command cannot be removed from a definition.
+fn without_hidden_commands(program: &clap::Command) -> clap::Command {
+    let shown = program.get_subcommands().filter(|it| !it.is_hide_set());
+    clap::Command::new("highwater")
+        .version(env!("CARGO_PKG_VERSION"))
+        .disable_help_subcommand(true)
+        .subcommands(shown.cloned())
 }
 
 /// The parser does not know the short forms, since they are found before it runs.
@@ -53,6 +63,12 @@ fn append(script: &mut String, other: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_hidden_command_is_not_offered() {
+        let bash = script(Shell::Bash);
+        assert!(bash.contains(" drill ") && !bash.contains("drill-guard"));
+    }
 
     #[test]
     fn every_name_of_a_tool_is_registered() {

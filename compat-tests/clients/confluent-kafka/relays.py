@@ -107,7 +107,7 @@ def forgetful() -> None:
             consumer.commit(asynchronous=False)
 
 
-def buffering(flushes_on_revoke: bool = False) -> None:
+def buffering(flushes_on_revoke: bool = False, handover: float = 0) -> None:
     """Sends its buffer 2 s after the first record. In a rebalance and at its shutdown, commits and drops it."""
     buffer: list[Message] = []
 
@@ -123,6 +123,8 @@ def buffering(flushes_on_revoke: bool = False) -> None:
     producer, consumer = Producer(SERVERS), subscribed(on_revoke=lambda *_: finish(flushes_on_revoke))
     while not stopping.is_set():
         if (message := consumer.poll(0.05)) is not None and not message.error():
+            if not buffer and stopping.wait(handover):
+                break
             due = due if buffer else time.monotonic() + 2
             buffer.append(message)
         elif time.monotonic() > due:
@@ -133,6 +135,11 @@ def buffering(flushes_on_revoke: bool = False) -> None:
 def flushing() -> None:
     """Correct: sends its buffer before it gives up its partitions."""
     buffering(flushes_on_revoke=True)
+
+
+def dawdling() -> None:
+    """Like `buffering`, but a shutdown does no harm in the first half second after a fetch."""
+    buffering(handover=0.5)
 
 
 def hanging() -> None:
@@ -183,6 +190,16 @@ def stamping() -> None:
         consumer.commit(asynchronous=False)
 
 
+def bundling() -> None:
+    """Correct: joins four records into one, or fewer after 3 s."""
+    producer, consumer = Producer(SERVERS), subscribed()
+    while True:
+        if batch := consumer.consume(4, 3):
+            producer.produce("out", b" ".join(message.value() for message in batch))
+            producer.flush()
+            consumer.commit(asynchronous=False)
+
+
 def storing() -> None:
     """Appends to a file, and commits afterwards."""
     consumer = subscribed()
@@ -193,7 +210,7 @@ def storing() -> None:
         consumer.commit(asynchronous=False)
 
 
-def bookmarking(is_ahead: bool = True) -> None:
+def bookmarking(is_ahead: bool = True, pause: float = 2) -> None:
     """Has no group. Notes its offset in a file, and appends the rows to another one 2 s later."""
     rows, bookmark = Path(os.environ["TMPDIR"], "rows"), Path(os.environ["TMPDIR"], "bookmark")
     rows.touch()
@@ -205,13 +222,20 @@ def bookmarking(is_ahead: bool = True) -> None:
         batch = consumer.consume(1) + consumer.consume(100, 0)
         with bookmark.open("ab") as file:
             file.write(b"\n" * len(batch))
-        time.sleep(2 if is_ahead else 0.3)
+        time.sleep(pause)
         with rows.open("ab") as file:
             file.write(b"".join(message.value() + b"\n" for message in batch))
 
 
 def counting() -> None:
     """Correct: resumes after the rows that it has stored."""
+    bookmarking(is_ahead=False, pause=0.3)
+
+
+def recovering() -> None:
+    """Correct: like `counting`, but takes long for a batch, and longer for a restart."""
+    if Path(os.environ["TMPDIR"], "rows").exists():
+        time.sleep(13)
     bookmarking(is_ahead=False)
 
 

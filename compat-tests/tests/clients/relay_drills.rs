@@ -77,19 +77,6 @@ fn drill(relay: &str, options: &str, expected: &[(&str, &str)], exit_code: i32) 
     report
 }
 
-/// Requires `verdict` from one of a few runs. A strike after a fetch is timed by the clock, so on a busy machine it can
-/// miss a bug. A correct application gets no second chance.
-#[track_caller]
-fn finds_after_a_fetch(relay: &str, options: &[&str], scenario: &str, verdict: &str) {
-    let options = [options, &["--scenario", scenario]].concat();
-    let mut verdicts = Vec::new();
-    let is_found = (0..5).any(|_| {
-        verdicts.push(row(&drill_with(relay, &options), scenario)["verdict"].clone());
-        verdicts.last().unwrap() == verdict
-    });
-    assert!(is_found, "{scenario}: {verdicts:?}");
-}
-
 #[track_caller]
 fn row<'a>(report: &'a Value, scenario: &str) -> &'a Value {
     let mut rows = report["scenarios"].as_array().unwrap().iter();
@@ -135,16 +122,36 @@ fn dropping_a_queue_in_a_rebalance_of_confluent_kafka_loses_records() {
 
 #[test]
 fn a_buffer_of_confluent_kafka_must_be_sent_before_its_partitions_are_given_up() {
-    for scenario in ["rebalance", "sigterm"] {
-        let options = ["--expect", "at-least-once", "--output", "out"];
-        finds_after_a_fetch("buffering", &options, scenario, "lost");
-    }
+    let expected = [("rebalance sigterm", "lost")];
+    drill("buffering", "--expect at-least-once", &expected, 1);
     drill(
         "flushing",
         "--expect at-least-once",
         &[("rebalance sigterm", "passed")],
         0,
     );
+}
+
+#[test]
+fn a_fault_is_repeated_until_confluent_kafka_has_the_fetched_records_in_hand() {
+    drill(
+        "dawdling",
+        "--expect at-least-once",
+        &[("sigterm", "lost")],
+        1,
+    );
+}
+
+#[test]
+fn sigterm_reaches_confluent_kafka_behind_a_shell_and_lets_it_finish() {
+    let options = "--output out --expect at-least-once --scenario sigterm --json";
+    let (mut command, _folder) = command(&Vec::from_iter(options.split(' ')));
+    let shell = r#"env -i KAFKA_BOOTSTRAP_SERVERS={bootstrap} setsid "$@" buffering; exit"#;
+    command.args(["sh", "-c", shell, "sh", &python()]);
+    command.arg(client_sources("confluent-kafka").join("relays.py"));
+    let report = report(command);
+    // This application loses records only in an orderly shutdown.
+    assert_eq!(row(&report, "sigterm")["verdict"], "lost", "{report:#}");
 }
 
 #[test]
@@ -158,11 +165,19 @@ fn confluent_kafka_with_offsets_in_its_own_store_is_killed_after_a_fetch() {
         "--check",
         check,
     ];
-    finds_after_a_fetch("bookmarking", &options, "sigkill", "check_failed");
-    let report = drill_with(
-        "counting",
-        &[&options[..], &["--scenario", "sigkill"]].concat(),
-    );
+    let options = [&options[..], &["--scenario", "sigkill"]].concat();
+    for (relay, verdict) in [("bookmarking", "check_failed"), ("counting", "passed")] {
+        let report = drill_with(relay, &options);
+        assert_eq!(row(&report, "sigkill")["verdict"], verdict, "{report:#}");
+    }
+}
+
+#[test]
+fn slow_restarts_of_confluent_kafka_do_not_add_up_to_a_time_out() {
+    let options = "--expect exactly-once --timeout 20 --scenario sigkill --check";
+    let mut options = Vec::from_iter(options.split(' '));
+    options.push(r#"[ "$(wc -l <"$TMPDIR/rows")" -eq 24 ]"#);
+    let report = drill_with("recovering", &options);
     assert_eq!(row(&report, "sigkill")["verdict"], "passed", "{report:#}");
 }
 
@@ -181,12 +196,12 @@ fn confluent_kafka_without_idempotence_doubles_and_reorders() {
 }
 
 #[test]
-fn a_time_out_of_confluent_kafka_after_the_fault_is_stuck() {
+fn a_time_out_of_confluent_kafka_is_stuck_and_breaks_no_promise() {
     let report = drill(
         "hanging",
         "--expect at-least-once --timeout 10",
         &[("final-error", "stuck")],
-        1,
+        2,
     );
     let output = &row(&report, "final-error")["failure"]["application_output"];
     assert!(
@@ -246,6 +261,14 @@ fn timestamps_in_the_output_of_confluent_kafka_need_an_id() {
         0,
     );
     assert_ne!(report["scenarios"][0]["duplicates"], 0);
+}
+
+#[test]
+fn output_of_confluent_kafka_that_depends_on_a_batch_timer_gives_no_reference() {
+    let options = "--output out --expect at-least-once --scenario lost-ack";
+    let report = drill_with("bundling", &Vec::from_iter(options.split(' ')));
+    let detail = row(&report, "no-fault")["detail"].as_str().unwrap();
+    assert!(detail.starts_with("two runs without faults"), "{detail}");
 }
 
 #[test]
@@ -319,6 +342,36 @@ mod without_confluent_kafka {
     }
 
     #[test]
+    fn a_program_that_does_not_exist_is_named() {
+        let (mut command, _folder) = command(&OPTIONS);
+        command.arg("./absent");
+        let report = report(command);
+        assert_eq!(report["exit_code"], 2);
+        let detail = row(&report, "no-fault")["detail"].as_str().unwrap();
+        assert!(detail.starts_with("cannot start ./absent: "), "{detail}");
+    }
+
+    #[test]
+    fn the_arguments_of_the_application_are_not_taken_for_our_own() {
+        let (mut command, _folder) = command(&OPTIONS);
+        command.args(["echo", "--console", "8080"]);
+        let report = report(command);
+        let output = &row(&report, "no-fault")["failure"]["application_output"];
+        assert_eq!(output[0], "--console 8080", "{report:#}");
+    }
+
+    #[test]
+    fn an_application_that_exits_takes_its_daemon_with_it() {
+        let (mut command, folder) = command(&OPTIONS);
+        let script = "kill -0 $(cat daemon) && touch survived; env -i setsid sleep 600 & echo $! >daemon; sleep 0.2";
+        command.args(["sh", "-c", script]);
+        let report = report(command);
+        let daemon = fs::read_to_string(folder.path().join("daemon")).unwrap();
+        assert!(!fs::exists(format!("/proc/{}", daemon.trim())).unwrap());
+        assert!(!folder.path().join("survived").exists(), "{report:#}");
+    }
+
+    #[test]
     fn a_malformed_input_is_named() {
         let (mut command, folder) = command(&OPTIONS);
         fs::write(folder.path().join("in.jsonl"), "{\"value\": 1}\n{oops\n").unwrap();
@@ -335,7 +388,9 @@ mod without_confluent_kafka {
     fn no_process_outlives_an_interrupted_or_killed_drill() {
         for (signal, code) in [(Signal::INT, Some(130)), (Signal::KILL, None)] {
             let (mut command, folder) = command(&OPTIONS);
-            let script = "trap '' INT TERM; sleep 600 & echo $$ $! >new; mv new started; wait";
+            // The orphan has neither the group, nor the session, nor the environment of the command.
+            let script = "trap '' INT TERM; (env -i setsid sleep 600 & echo $! >new); \
+                          sleep 600 & echo $$ $! >>new; mv new started; wait";
             command
                 .args(["sh", "-c", script])
                 .env("TMPDIR", folder.path());

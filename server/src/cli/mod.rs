@@ -82,6 +82,13 @@ enum Command {
     TestCluster(test_cluster::TestClusterArguments),
     /// Run your application under faults, and find where it loses, doubles or reorders records
     Drill(Box<highwater_drill::DrillArguments>),
+    /// Run a command for the drill, and end all its processes when stdin closes
+    #[command(hide = true)]
+    DrillGuard {
+        /// The program and its arguments
+        #[arg(last = true, required = true)]
+        command: Vec<OsString>,
+    },
     /// Check the health of the node that runs with these settings; the exit code is 0 if it is healthy
     Health(health::HealthArguments),
     /// Generate a certificate authority (CA) and TLS certificates for the nodes and clients of a cluster
@@ -177,6 +184,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::Cluster(arguments) => cluster::cluster(&arguments),
         Command::TestCluster(arguments) => test_cluster::test_cluster(&arguments),
         Command::Drill(arguments) => Ok(drill::drill(&arguments)),
+        Command::DrillGuard { command } => drill::guard(&command),
         Command::Health(arguments) => health::health(&arguments),
         Command::Certs(arguments) => secure::make_certs(&arguments).map(|message| print(&message)),
         Command::RecoverMetadata(arguments) => Ok(recover_metadata::recover_metadata(&arguments)),
@@ -225,6 +233,7 @@ fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, cla
     for flag in ["--console", "--schema-registry"] {
         let port = arguments
             .windows(2)
+            .take_while(|pair| pair[0] != "--")
             .find(|pair| pair[0] == flag && !Path::new(&pair[1]).exists());
         if let Some(port) = port.and_then(|pair| pair[1].to_str()?.parse::<u16>().ok()) {
             return Err(refuse(format!(

@@ -67,7 +67,7 @@ pub(crate) struct Offset {
     pub(crate) topic: String,
     pub(crate) partition: i32,
     pub(crate) offset: Option<i64>,
-    /// The number of records in a Produce request.
+    /// The number of records in a Produce request, or in the response to a Fetch.
     pub(crate) records: Option<i64>,
 }
 
@@ -87,7 +87,7 @@ pub(crate) struct Cluster {
     _process: Running,
 }
 
-fn highwater() -> Result<Command> {
+pub(crate) fn highwater() -> Result<Command> {
     let mut command = Command::new(std::env::current_exe()?);
     // In a group of its own, Ctrl-C does not reach it before the drill has stopped the application.
     command.process_group(0);

@@ -1,6 +1,6 @@
 """Applications that get nowhere without any error, and healthy ones that look like them.
 
-Usage: quiet.py BOOTSTRAP ROLE NAME. The topic and the group have that name. All keep librdkafka's default client id.
+Usage: quiet.py BOOTSTRAP ROLE NAME. The topic and the group have that name. Nearly all keep librdkafka's default client id.
 """
 
 import sys
@@ -56,6 +56,27 @@ def paused() -> None:
     keep_polling(reader)
 
 
+def paused_beside_another() -> None:
+    """The other member of the group keeps committing in another topic."""
+    other_topic = f"{NAME}-other"
+    admin = AdminClient(COMMON)
+    admin.create_topics([NewTopic(other_topic, 1)])[other_topic].result()
+    fill(10)
+    stopped, other = member(), consumer()
+    other.subscribe([other_topic])
+    producer = Producer(COMMON)
+    while True:
+        producer.produce(other_topic, b"x")
+        producer.flush()
+        for reader in stopped, other:
+            if (message := reader.poll(0.2)) is None or message.error():
+                continue
+            if reader is stopped and message.offset() >= 4:
+                reader.pause(reader.assignment())
+            else:
+                reader.commit(message)
+
+
 def retries() -> None:
     """Commits the same offset after each attempt, as Java does."""
     fill(10)
@@ -67,6 +88,15 @@ def retries() -> None:
         read(reader, 1)
         time.sleep(0.5)
         reader.seek(place)
+
+
+def retries_without_commit() -> None:
+    fill(10)
+    reader = member()
+    while True:
+        read(reader, 1)
+        time.sleep(3)
+        reader.seek(TopicPartition(NAME, 0, 0))
 
 
 def one_short() -> None:
@@ -137,6 +167,23 @@ def healthy() -> None:
     reader = member()
     reader.commit(read(reader, 10), asynchronous=False)
     keep_polling(tail, reader)
+
+
+def wide() -> None:
+    """Reads more partitions of one broker than that tracks for a connection."""
+    admin, name = AdminClient(COMMON), f"{NAME}-many"
+    admin.create_topics([NewTopic(name, 70, replica_assignment=[[2]] * 70)])[name].result()
+    reader = consumer()
+    reader.assign([TopicPartition(name, partition, 0) for partition in range(70)])
+    keep_polling(reader)
+
+
+def audited() -> None:
+    """A member, and a reader with another client id."""
+    fill(1)
+    audit = consumer({"group.id": "unused", "client.id": "audit"})
+    audit.assign([TopicPartition(NAME, 0, 0)])
+    keep_polling(member(), audit)
 
 
 def recreated() -> None:

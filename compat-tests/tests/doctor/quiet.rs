@@ -17,7 +17,7 @@ fn start(cluster: &Cluster, role: &str) -> Running {
 
 #[test]
 fn each_way_of_getting_nowhere_is_named_with_its_severity() {
-    let cases: [(&str, &[&str]); 9] = [
+    let cases: [(&str, &[&str]); 11] = [
         ("seconds", &["expired_timestamp", "problem", "seconds"]),
         (
             "too_many_replicas",
@@ -34,6 +34,14 @@ fn each_way_of_getting_nowhere_is_named_with_its_severity() {
         (
             "paused",
             &["stuck_at_offset", "note", "offset 4,", "paused"],
+        ),
+        (
+            "paused_beside_another",
+            &["stuck_at_offset", "note", "offset 4,"],
+        ),
+        (
+            "retries_without_commit",
+            &["stuck_at_offset", "back to offset 0 "],
         ),
         (
             "retries",
@@ -131,6 +139,46 @@ fn a_consumer_leaves_no_reader_behind_on_a_former_leader() {
         .unwrap();
         wait_for_facts(doctor, "healthy", "last fetched offset 11", 2);
         wait_for_facts(doctor, "healthy", "Reader,", 2);
+    });
+}
+
+#[test]
+fn a_consumer_of_very_many_partitions_leaves_the_facts_of_other_topics_whole() {
+    with_doctor(&ClusterOptions::new(), |cluster, doctor| {
+        let running = start(cluster, "wide");
+        running.wait_for_output("ready");
+        wait_for_facts(doctor, "wide-many", "Some readers at broker 2", 1);
+        let facts = serde_json::to_string(&doctor.with(&["--topic", "wide"]).ask().facts).unwrap();
+        assert!(
+            facts.contains("Nobody has fetched") && !facts.contains("Left out"),
+            "{facts}"
+        );
+    });
+}
+
+#[test]
+fn the_masks_of_hidden_clients_agree_between_brokers() {
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let options = ClusterOptions::new()
+        .set("authorizer.class.name", authorizer)
+        .set("allow.everyone.if.no.acl.found", true);
+    with_doctor(&options, |cluster, doctor| {
+        // At least two of the leaders are not the group's coordinator.
+        cluster.create_topic("audited", &[&[1], &[2], &[3]], &[]);
+        let bootstrap = cluster.bootstrap();
+        for rule in [
+            "--allow-principal User:* --operation All",
+            "--deny-principal User:* --operation Describe",
+        ] {
+            let line = format!("--bootstrap-server {bootstrap} --add --cluster {rule}");
+            let run = own_tools::run("acls", &Vec::from_iter(line.split(' ')), b"").unwrap();
+            assert_eq!(run.status, 0, "{run:?}");
+        }
+        let mut command = librdkafka("quiet.py");
+        command.args([&bootstrap, "audited", "audited"]);
+        let _running = Running::start(command);
+        wait_for_facts(doctor, "audited", "Reader, a client, in group", 3);
+        wait_for_facts(doctor, "audited", "Reader, a client, in no group", 1);
     });
 }
 

@@ -15,7 +15,7 @@ use futures_util::future::join_all;
 use highwater_authorizer::{Purpose, Resource};
 use highwater_cluster::{ClusterImage, TopicImage};
 use highwater_coordinator::partition_for;
-use highwater_diagnosis::Report;
+use highwater_diagnosis::{Query, Report};
 use highwater_network::{ANONYMOUS, Listener, ListenerKind, Proof, RequestContext, Session};
 use highwater_storage::BrokerId;
 use highwater_wire::Api;
@@ -104,9 +104,9 @@ impl<'a> Caller<'a> {
     }
 
     /// Removes from a report what the caller may not describe.
-    pub(crate) fn restrict(&self, report: &mut Report) {
+    pub(crate) fn restrict(&self, report: &mut Report, query: &Query) {
         let ctx = self.context_of(ApiKey::DescribeCluster as i16);
-        self.console.node.authorizer.restrict(&ctx, report, true);
+        self.console.node.authorizer.restrict(&ctx, report, query);
     }
 
     /// Fails unless the caller may send a request of this API for the resource.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use highwater_diagnosis::groups::{
     Commit, GroupEvent, GroupReport, Member, OpenTransaction, Reader,
 };
-use highwater_diagnosis::traffic::{Cursor, LogRange, Traffic, Writer};
+use highwater_diagnosis::traffic::{Cursor, LogRange, Origin, Traffic, Untracked, Writer};
 use highwater_diagnosis::{Client, Event, Report, What};
 
 /// How long a consumer may take from its coordinator to the leaders.
@@ -61,9 +61,7 @@ pub(crate) fn commit<'a>(
 }
 
 pub(crate) fn owner<'a>(group: &'a GroupReport, topic: &str, partition: i32) -> Option<&'a Member> {
-    members(group).iter().find(|member| {
-        (member.owned.iter()).any(|it| it.topic == topic && it.partitions.contains(&partition))
-    })
+    members(group).iter().find(|it| it.owns(topic, partition))
 }
 
 /// The topics that a group reads, has read, or subscribes to. Names may repeat.
@@ -79,20 +77,37 @@ pub(crate) fn topics_of(group: &GroupReport) -> impl Iterator<Item = &str> {
 /// Whether `cursor` may be that of a member, or of an earlier one: its client is the partition's owner, or had just
 /// joined. Another consumer with the same client id may fit as well.
 pub(crate) fn may_belong(cursor: &Cursor, group: &GroupReport) -> bool {
-    let is_its = |client: &Option<Client>| may_be_same(client.as_ref(), cursor.client.as_ref());
     let owner = owner(group, &cursor.topic, cursor.partition);
-    (cursor.closed_age_ms.is_none() && owner.is_some_and(|owner| is_its(&owner.client)))
-        || group.rebalances.iter().any(|join| {
-            join.cause.is_arrival()
-                && is_its(&join.client)
-                && follows(join.age_ms, cursor.start.age_ms)
-        })
+    let is_its = |owner: &Member| may_be_same(owner.client.as_ref(), cursor.client.as_ref());
+    (cursor.closed_age_ms.is_none() && owner.is_some_and(is_its)) || follows_join(cursor, group)
+}
+
+/// Whether a member with the client id of `cursor` had joined just before its start.
+pub(crate) fn follows_join(cursor: &Cursor, group: &GroupReport) -> bool {
+    group.rebalances.iter().any(|join| {
+        join.cause.is_arrival()
+            && may_be_same(join.client.as_ref(), cursor.client.as_ref())
+            && follows(join.age_ms, cursor.start.age_ms)
+    })
 }
 
 /// For at least how long the consumer of `cursor` has had the record at `offset`.
 pub(crate) fn delivered_ms(cursor: &Cursor, offset: i64) -> Option<u64> {
     let marks = cursor.delivered.iter().filter(|(below, _)| *below > offset);
     marks.map(|(_, age_ms)| *age_ms).max()
+}
+
+/// The consumers that may lack a cursor in `report`.
+pub(crate) fn untracked(report: &Report) -> &[Untracked] {
+    static ANYBODY: [Untracked; 1] = [Untracked {
+        client: None,
+        topic: None,
+    }];
+    match &report.traffic {
+        Some(traffic) if traffic.has_all_cursors => &[],
+        Some(traffic) => traffic.untracked.as_deref().unwrap_or(&ANYBODY),
+        None => &ANYBODY,
+    }
 }
 
 impl<'a> Cluster<'a> {
@@ -135,10 +150,16 @@ impl<'a> Cluster<'a> {
         self.topics.get(name).unwrap_or(&NO_TRAFFIC)
     }
 
-    /// Whether a consumer that has no cursor has not fetched.
-    pub(crate) fn has_all_cursors(&self) -> bool {
-        let has_all = |traffic: &Traffic| traffic.has_all_cursors;
-        (self.reports.iter()).all(|report| report.traffic.as_ref().is_some_and(has_all))
+    /// The consumers that may have fetched without getting a cursor.
+    pub(crate) fn untracked(&self) -> impl Iterator<Item = &'a Untracked> + use<'a> {
+        self.reports.iter().flat_map(untracked)
+    }
+
+    /// The clients of those that may read `topic`.
+    pub(crate) fn untracked_in(&self, topic: &str) -> impl Iterator<Item = Option<&'a Client>> {
+        let of_topic =
+            (self.untracked()).filter(move |it| it.topic.as_ref().is_none_or(|it| it == topic));
+        of_topic.map(|it| it.client.as_ref())
     }
 
     /// Whether a producer that is no writer has not written.
@@ -173,6 +194,19 @@ impl<'a> Topic<'a> {
 
     pub(crate) fn open_cursors(&self) -> impl Iterator<Item = &'a Cursor> + Clone {
         (self.cursors.iter().copied()).filter(|cursor| cursor.closed_age_ms.is_none())
+    }
+
+    /// The closed connections of whose reading `cursor` may be the continuation: it has not asked where to start, and
+    /// starts just behind a record that they had got.
+    pub(crate) fn predecessors(&self, cursor: &Cursor) -> impl Iterator<Item = &'a Cursor> {
+        let start = cursor.start;
+        self.cursors_in(cursor.partition).filter(move |earlier| {
+            start.origin == Origin::Own
+                && earlier.start.offset < start.offset
+                && delivered_ms(earlier, start.offset - 1).is_some()
+                && (earlier.closed_age_ms).is_some_and(|age_ms| age_ms + SKEW_MS >= start.age_ms)
+                && may_be_same(earlier.client.as_ref(), cursor.client.as_ref())
+        })
     }
 
     /// A sentence, with a space before it, if a consumer's library may be unable to read the topic's batches.

@@ -9,7 +9,7 @@ use highwater_diagnosis::{Client, Report};
 use serde::Serialize;
 
 use crate::Scope;
-use crate::cluster::{Cluster, SKEW_MS, commit, may_belong, owner, topics_of};
+use crate::cluster::{Cluster, SKEW_MS, commit, may_belong, owner, topics_of, untracked};
 use crate::groups::waits::awaited_step;
 use crate::words::{ago, client_or, counted, listed, partitions_of};
 
@@ -59,7 +59,7 @@ pub fn facts(reports: &[Report], scope: &Scope) -> Vec<Section> {
     left_out.extend(more(topics.len(), MAX_TOPICS, "topic"));
     groups.truncate(MAX_GROUPS);
     let mut sections = Vec::from_iter(groups.iter().map(|group| of_group(group)));
-    for name in topics.into_iter().take(MAX_TOPICS) {
+    for name in topics.iter().take(MAX_TOPICS) {
         let view = View {
             cluster: &cluster,
             topic: name,
@@ -74,7 +74,8 @@ pub fn facts(reports: &[Report], scope: &Scope) -> Vec<Section> {
             None => Some(format!(
                 "The readers, writers and members at broker {broker}, whose release does not report them."
             )),
-            Some(traffic) => (!traffic.has_all_cursors)
+            Some(_) => (untracked(report).iter())
+                .any(|it| it.topic.as_deref().is_none_or(|it| topics.contains(it)))
                 .then(|| format!("Some readers at broker {broker}, which has more than it tracks.")),
         });
     }
@@ -230,7 +231,8 @@ impl View<'_> {
         let shown = cursors.iter().take(MAX_CLIENTS);
         lines.extend(shown.map(|cursor| self.of_reader(cursor, log)));
         lines.extend(more(cursors.len(), MAX_CLIENTS, "reader"));
-        if cursors.is_empty() && self.cluster.has_all_cursors() && !self.has_share_group() {
+        let has_all = self.cluster.untracked_in(self.topic).next().is_none();
+        if cursors.is_empty() && has_all && !self.has_share_group() {
             let nobody = if self.shows_other_readers {
                 "Nobody"
             } else {

@@ -22,6 +22,7 @@ impl Scope {
             group: self.group.clone(),
             topic: self.topic.clone(),
             reads_masks: true,
+            reads_keyed_masks: true,
             with_clients: false,
         }
     }

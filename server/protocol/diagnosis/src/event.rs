@@ -40,32 +40,6 @@ impl Client {
         };
         [&self.host, &self.user, id]
     }
-
-    /// Stands for a client that a viewer may not see. It has twelve bits of a hash of the id, which tell most clients
-    /// apart, so that the rules come to the same conclusions. They do not give the id away, but can confirm a guess.
-    pub(crate) fn masked(&self) -> Self {
-        let [.., id] = self.family();
-        let step = |hash: u32, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
-        let hash = id.bytes().fold(0x811c_9dc5, step);
-        Self {
-            id: format!("{:03x}", (hash ^ (hash >> 12)) & 0xfff),
-            ..Self::default()
-        }
-    }
-
-    pub fn is_masked(&self) -> bool {
-        self.host.is_empty()
-    }
-
-    /// Whether two may be one client. Equal ids prove nothing, because most clients keep their library's default. Hosts
-    /// are not compared, because two brokers may see one client at different addresses.
-    pub fn may_be(&self, other: &Self) -> bool {
-        match (self.is_masked(), other.is_masked()) {
-            (true, false) => self.id == other.masked().id,
-            (false, true) => other.may_be(self),
-            _ => self.id == other.id,
-        }
-    }
 }
 
 impl fmt::Display for Client {

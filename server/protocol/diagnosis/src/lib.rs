@@ -13,6 +13,7 @@
 
 mod event;
 pub mod groups;
+mod mask;
 mod recent;
 mod refusal;
 mod report;
@@ -21,6 +22,7 @@ pub mod traffic;
 pub mod transport;
 
 pub use event::{About, Address, Client, Denial, Event, Limit, RECENT_MS, Rejection, What};
+pub use mask::MaskKey;
 pub use recent::Recent;
 pub use refusal::Attention;
 pub use report::{

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::event::{ANONYMOUS, About, Client, Event, RECENT_MS, What};
 use crate::groups::GroupsReport;
+use crate::mask::MaskKey;
 use crate::text::is_clipped;
 use crate::traffic::Traffic;
 use crate::transport::known_items;
@@ -103,6 +104,8 @@ pub struct Viewer<'a> {
     pub may_describe: &'a dyn Fn(Resource<'_>) -> bool,
     /// See [`Query::reads_masks`](crate::Query::reads_masks).
     pub reads_masks: bool,
+    /// `None` unless the viewer [reads keyed masks](crate::Query::reads_keyed_masks).
+    pub mask_key: Option<&'a MaskKey>,
 }
 
 impl Viewer<'_> {
@@ -130,15 +133,20 @@ impl Viewer<'_> {
         (client.user == self.user && self.user != ANONYMOUS) || self.sees(Resource::Cluster)
     }
 
-    pub(crate) fn hide(&self, client: &mut Option<Client>) {
-        *client = (client.as_ref().filter(|_| self.reads_masks)).map(Client::masked);
+    /// What the viewer gets in place of the member of a group that it may describe.
+    pub(crate) fn mask_of_member(&self, member: &Client) -> Option<Client> {
+        (self.reads_masks).then(|| member.masked_member(self.mask_key))
+    }
+
+    pub(crate) fn hide_member(&self, member: &mut Option<Client>) {
+        *member = member.as_ref().and_then(|it| self.mask_of_member(it));
     }
 
     /// Hides a client unless the viewer [sees](Self::sees_client) it. Returns whether it does.
     pub(crate) fn hide_other(&self, client: &mut Option<Client>) -> bool {
         let is_seen = client.as_ref().is_some_and(|it| self.sees_client(it));
         if !is_seen {
-            self.hide(client);
+            *client = (client.as_ref().zip(self.mask_key)).map(|(it, key)| it.masked(key));
         }
         is_seen
     }

@@ -12,11 +12,22 @@ pub struct Traffic {
     pub cursors: Vec<Cursor>,
     /// Whether every open connection has a cursor for each partition that it has fetched.
     pub has_all_cursors: bool,
+    /// Whose cursors are missing. `None` if they are too many to list, and from a broker of 0.1.22.
+    pub untracked: Option<Vec<Untracked>>,
     pub writers: Vec<Writer>,
     /// Whether `writers` has every open connection with each topic that it has written to.
     pub has_all_writers: bool,
     /// The partitions that the broker leads, as many as fit.
     pub logs: Vec<TopicLogs>,
+}
+
+/// A client with an open connection that may lack a cursor for a partition that it fetches.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Untracked {
+    pub client: Option<Client>,
+    /// `None` if it may be any topic.
+    pub topic: Option<String>,
 }
 
 /// How one connection reads one partition. A fetch does not name its group.
@@ -128,6 +139,12 @@ impl Traffic {
             viewer.hide_other(&mut cursor.client);
             viewer.sees(Resource::Topic(&cursor.topic))
         });
+        if let Some(untracked) = &mut self.untracked {
+            untracked.retain_mut(|it| {
+                viewer.hide_other(&mut it.client);
+                (it.topic.as_ref()).is_none_or(|topic| viewer.sees(Resource::Topic(topic)))
+            });
+        }
         self.writers.retain_mut(|writer| {
             viewer.hide_other(&mut writer.client);
             viewer.sees(Resource::Topic(&writer.topic))

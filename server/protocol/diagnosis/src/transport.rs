@@ -21,8 +21,10 @@ pub struct Query {
     pub group: Option<String>,
     /// The topic whose readers, writers and groups come first if a report has no room for all.
     pub topic: Option<String>,
-    /// Whether the caller knows a masked client. If not, a client that it may not see is left out.
+    /// Whether the caller knows the mask of a group's member. If not, a member that it may not see has no client.
     pub reads_masks: bool,
+    /// The same for masks under a [`MaskKey`](crate::MaskKey), which all other hidden clients have.
+    pub reads_keyed_masks: bool,
     /// Whether to list the connected clients. No rule needs them.
     pub with_clients: bool,
 }

@@ -2,7 +2,9 @@
 
 use highwater_cluster::acls::{Operation, ResourceType};
 use highwater_diagnosis::text::is_clipped;
-use highwater_diagnosis::{self as diagnosis, About, Client, Denial, Report, Viewer, What};
+use highwater_diagnosis::{
+    self as diagnosis, About, Client, Denial, MaskKey, Query, Report, Viewer, What,
+};
 use highwater_network::RequestContext;
 
 use super::{Authorizer, Logged};
@@ -10,9 +12,9 @@ use crate::resource::Resource;
 use crate::rule::{Question, Rule};
 
 impl Authorizer {
-    /// Removes from `report` what this client may not describe. Nothing is logged. See `Query` for `reads_masks`.
+    /// Removes from `report` what this client may not describe. Nothing is logged.
     #[doc(hidden)]
-    pub fn restrict(&self, ctx: &RequestContext, report: &mut Report, reads_masks: bool) {
+    pub fn restrict(&self, ctx: &RequestContext, report: &mut Report, query: &Query) {
         let Some(enabled) = &self.0 else { return };
         let may_describe = |resource: diagnosis::Resource<'_>| {
             let resource = match resource {
@@ -28,10 +30,18 @@ impl Authorizer {
                 Logged::No,
             )
         };
+        // A broker's incarnation id is random and in every node's metadata, and no client is told it. That of the broker
+        // that has run longest changes least often.
+        let image = enabled.metadata.peek();
+        let oldest = image.brokers().values().min_by_key(|broker| broker.epoch);
+        let mask_key = (oldest.filter(|_| query.reads_keyed_masks))
+            .map(|broker| MaskKey::new(broker.incarnation_id.as_bytes()));
+        drop(image);
         report.restrict(&Viewer {
             user: ctx.session.principal(),
             may_describe: &may_describe,
-            reads_masks,
+            reads_masks: query.reads_masks,
+            mask_key: mask_key.as_ref(),
         });
     }
 

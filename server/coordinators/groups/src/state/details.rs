@@ -54,12 +54,23 @@ fn by_name<'a>(
     partitions: impl Iterator<Item = &'a TopicIdPartition>,
     image: &ClusterImage,
 ) -> Vec<TopicPartitions> {
-    let topics = named(partitions.take(MAX_PARTITIONS), image).into_iter();
+    let topics = named(partitions, image).into_iter();
     let topics = topics.map(|it| TopicPartitions {
         topic: it.topic.to_string(),
         partitions: it.partitions,
     });
-    topics.take(MAX_TOPICS).collect()
+    topics.collect()
+}
+
+/// Keeps as many partitions as a report has room for.
+fn shorten(topics: &mut Vec<TopicPartitions>) {
+    let mut left = MAX_PARTITIONS;
+    topics.truncate(MAX_TOPICS);
+    topics.retain_mut(|topic| {
+        topic.partitions.truncate(left);
+        left -= topic.partitions.len();
+        !topic.partitions.is_empty()
+    });
 }
 
 fn unowned<'a>(
@@ -120,19 +131,34 @@ impl GroupShard {
         // After a failover, members need a moment to find this coordinator.
         let known_for_ms = now.monotonic_ms.abs_diff(self.loaded_at_ms);
         details.state_age_ms = details.state_age_ms.min(known_for_ms);
+        let age_ms = |at_ms| u64::try_from(now.wall_ms.saturating_sub(at_ms)).unwrap_or(0);
+        let unchanged_ms = |topic: &str, partition: i32| {
+            let committed = classic?.offsets.get(topic)?.get(&partition)?;
+            Some(age_ms(
+                self.standstills.since_ms(id, topic, partition, committed),
+            ))
+        };
+        for member in &mut details.members {
+            let ages = member.owned.iter().flat_map(|owned| {
+                (owned.partitions.iter()).filter_map(|index| unchanged_ms(&owned.topic, *index))
+            });
+            member.standstill_ms = Some(ages.fold(details.state_age_ms, u64::min));
+            shorten(&mut member.owned);
+        }
+        shorten(&mut details.unowned);
         let offsets = classic.into_iter().flat_map(|group| &group.offsets);
         let mut commits = offsets.flat_map(|(topic, partitions)| {
-            partitions.iter().map(move |(&partition, committed)| {
-                let since_ms = self.standstills.since_ms(id, topic, partition, committed);
-                let age_ms = |at_ms| u64::try_from(now.wall_ms.saturating_sub(at_ms)).unwrap_or(0);
-                Commit {
+            partitions
+                .iter()
+                .map(move |(&partition, committed)| Commit {
                     topic: topic.to_string(),
                     partition,
                     offset: committed.offset,
                     age_ms: age_ms(committed.commit_timestamp_ms),
-                    unchanged_ms: age_ms(since_ms),
-                }
-            })
+                    unchanged_ms: age_ms(
+                        self.standstills.since_ms(id, topic, partition, committed),
+                    ),
+                })
         });
         details.commits = commits.by_ref().take(MAX_COMMITS).collect();
         details.progress_age_ms = details.commits.iter().map(|it| it.unchanged_ms).min();
@@ -184,6 +210,7 @@ impl GroupShard {
                 topics: some_names(stored.topics_of(member)),
                 partitions: owned.clone().count(),
                 owned: by_name(owned, &cluster.image),
+                standstill_ms: None,
                 silent_ms,
                 is_overdue: silent_ms > patience_ms,
                 session_timeout_ms,
@@ -288,6 +315,7 @@ impl Group {
             topics: some_names(topics.iter()),
             partitions: owned.len(),
             owned: by_name(owned.iter(), image),
+            standstill_ms: None,
             silent_ms,
             // The client chooses its interval, which should be at most a third of its session timeout.
             is_overdue: silent_ms > session_timeout_ms / 2,

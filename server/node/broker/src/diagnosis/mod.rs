@@ -41,7 +41,7 @@ impl<'a> Reporter<'a> {
         report.topics = topics::problems(broker, &image, &report).await;
         report.lookalikes = topics::lookalikes(&image, &report);
         report.uncreatable = topics::uncreatable(broker, &image, &report);
-        (broker.authorizer).restrict(ctx, &mut report, query.reads_masks);
+        (broker.authorizer).restrict(ctx, &mut report, query);
         report
     }
 }

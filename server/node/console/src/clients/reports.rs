@@ -62,10 +62,10 @@ async fn unrestricted(console: &Shared, query: Query) -> Arc<Reports> {
 
 /// The reports, without what the caller may not describe.
 pub(super) async fn visible(caller: &Caller<'_>, query: Query) -> Reports {
-    let mut all = Arc::unwrap_or_clone(unrestricted(caller.console, query).await);
+    let mut all = Arc::unwrap_or_clone(unrestricted(caller.console, query.clone()).await);
     all.reports
         .iter_mut()
-        .for_each(|report| caller.restrict(report));
+        .for_each(|report| caller.restrict(report, &query));
     all
 }
 

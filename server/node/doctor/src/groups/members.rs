@@ -11,7 +11,7 @@ use highwater_diagnosis::{About, RECENT_MS};
 
 use super::GroupCause;
 use super::stays::{Stay, stays, successive};
-use crate::cluster::{Cluster, START_MS, may_be_same};
+use crate::cluster::{Cluster, START_MS, may_be_same, topics_of};
 use crate::{Finding, Severity};
 
 /// How often a running process must drop out.
@@ -214,16 +214,6 @@ fn has_progressed(stays: &[&Stay<'_>]) -> bool {
     })
 }
 
-/// The same for the topics that the caller may not see, by the age of the group's last progress.
-fn has_progressed_unseen(group: &GroupReport, stays: &[&Stay<'_>]) -> bool {
-    let progress_ms = group.details.as_ref().and_then(|it| it.progress_age_ms);
-    let first = stays.iter().rev().take(DEATHS).next_back();
-    group.hides_topics
-        && progress_ms
-            .zip(first)
-            .is_some_and(|(ms, it)| ms < it.departure.age_ms)
-}
-
 fn dying_at_offset(
     cluster: &Cluster<'_>,
     group: &GroupReport,
@@ -247,8 +237,7 @@ fn dying_at_offset(
             offset.filter(|offset| is_read_again(cluster, topic, partition, *offset))?;
             let series = Series::ongoing(&stopped, DEATHS, LOOP_PAUSE_MS)?;
             // A job that commits elsewhere may not have got round to this partition.
-            let is_doubtful = has_progressed(&stopped) || has_progressed_unseen(group, &stopped);
-            Some(if is_doubtful {
+            Some(if has_progressed(&stopped) {
                 series.at_most(Severity::Doubtful)
             } else {
                 series
@@ -344,14 +333,14 @@ fn left_before_reading(
     stays: &[Stay<'_>],
 ) -> Option<Finding> {
     let details = group.details.as_ref();
-    details
-        .filter(|it| it.has_plain_consumers && !group.hides_topics && cluster.has_all_cursors())?;
-    let has_fetched_since = |stay: &Stay<'_>| {
+    details.filter(|it| it.has_plain_consumers && !group.hides_topics)?;
+    let may_have_fetched_since = |stay: &Stay<'_>| {
+        let is_its = |client| may_be_same(client, stay.departure.client.as_ref());
         let mut cursors = cluster.topics().flat_map(|(_, topic)| &topic.cursors);
-        cursors.any(|it| {
-            it.fetch_age_ms < stay.start_age_ms()
-                && may_be_same(it.client.as_ref(), stay.departure.client.as_ref())
-        })
+        let is_read = |name: &str| topics_of(group).any(|it| it == name);
+        cursors.any(|it| it.fetch_age_ms < stay.start_age_ms() && is_its(it.client.as_ref()))
+            || (cluster.untracked())
+                .any(|it| is_its(it.client.as_ref()) && it.topic.as_deref().is_none_or(is_read))
     };
     // A spare member of a working group does not fetch either, but then the others do.
     let in_vain = stays.iter().rev().take_while(|stay| {
@@ -359,7 +348,7 @@ fn left_before_reading(
             && group
                 .commit_age_ms
                 .is_none_or(|age_ms| age_ms > stay.start_age_ms())
-            && !has_fetched_since(stay)
+            && !may_have_fetched_since(stay)
     });
     let (count, last) = (in_vain.count(), stays.last()?);
     let severity = match count {

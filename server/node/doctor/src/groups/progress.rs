@@ -9,17 +9,23 @@
 //! | has stopped fetching | it works off its last fetch, the partition is paused, the handler is blocked, or `poll()` throws for one record |
 //! | reads on | it commits rarely or never, or its library fetches ahead of a blocked handler |
 //! | has read all, and committed all but one | it commits a record's own offset, or fails on the last record |
+//!
+//! A `poll()` that throws for one record sends nothing but heartbeats, and neither does a handler that is busy with that
+//! record. Only `max.poll.interval.ms` tells them apart, because the busy member leaves its group then.
 
 use std::collections::BTreeSet;
 
 use highwater_diagnosis::About;
 use highwater_diagnosis::groups::{Commit, GroupDetails, GroupReport, Member};
-use highwater_diagnosis::text::{duration, quoted, times};
-use highwater_diagnosis::traffic::{Cursor, LogRange};
+use highwater_diagnosis::text::{duration, times};
+use highwater_diagnosis::traffic::{Cursor, LogRange, Origin, Repetition};
 
 use super::GroupCause;
 use super::waits::is_silent;
-use crate::cluster::{Cluster, SKEW_MS, commit, delivered_ms, may_be_same, may_belong, topics_of};
+use crate::cluster::{
+    Cluster, SKEW_MS, Topic, commit, commits, delivered_ms, follows_join, may_be_same, may_belong,
+    owner, topics_of,
+};
 use crate::words::{ago, counted, partition_name};
 use crate::{Finding, Severity};
 
@@ -60,10 +66,18 @@ pub(super) fn findings(cluster: &Cluster<'_>, group: &GroupReport) -> Vec<Findin
     }
     if details.has_all_commits {
         let topics = BTreeSet::from_iter(topics_of(group)).into_iter();
-        let new = topics.filter(|topic| !details.commits.iter().any(|it| it.topic == *topic));
-        findings.extend(new.filter_map(|topic| never_commits(cluster, group, topic)));
+        findings.extend(topics.filter_map(|topic| never_commits(cluster, group, topic)));
     }
     findings
+}
+
+/// The repetition of a reader that is expected to go back again. An error handler may wait ever longer between its
+/// attempts. Without a commit, which would show when it succeeds, only a recent attempt counts.
+fn ongoing_repetition(cursor: &Cursor, has_commit: bool) -> Option<Repetition> {
+    let again = cursor.repetition.filter(|it| it.count >= 2)?;
+    let span_ms = again.first_age_ms.saturating_sub(again.age_ms);
+    let backoff_ms = if has_commit { span_ms } else { 0 };
+    (again.age_ms < STUCK_MS.saturating_add(backoff_ms)).then_some(again)
 }
 
 /// A partition of a member that sends its heartbeats in a stable group.
@@ -92,7 +106,11 @@ impl Owned<'_> {
                     || it.start.age_ms <= stable_ms + SKEW_MS)
         });
         let cursors = Vec::from_iter(cursors);
-        let own = cursors.iter().map(|it| it.position).min();
+        // A reader that keeps going back has fetched ahead each time.
+        let place = |it: &&Cursor| {
+            ongoing_repetition(it, commit.is_some()).map_or(it.position, |it| it.offset)
+        };
+        let own = cursors.iter().map(place).min();
         let offset = commit
             .map(|it| it.offset)
             .or(own)
@@ -130,25 +148,27 @@ impl Owned<'_> {
     }
 
     fn repeats(&self, cursor: &Cursor, offset: i64, still_ms: u64) -> Option<Finding> {
-        let again = cursor
-            .repetition
-            .filter(|it| it.count >= 2 && it.age_ms < STUCK_MS)?;
         let has_commit = commit(self.group, self.topic, self.log.partition).is_some();
-        if has_commit && again.offset < offset {
+        let again = ongoing_repetition(cursor, has_commit)?;
+        // librdkafka's automatic commit includes the record that the application has failed on.
+        if has_commit && (again.offset < offset - 1 || again.age_ms >= still_ms) {
             return None;
         }
         let span_ms = again
             .first_age_ms
-            .saturating_sub(again.age_ms)
-            .min(still_ms);
-        let severity = if span_ms >= STUCK_MS {
+            .min(still_ms)
+            .saturating_sub(again.age_ms);
+        let severity = if span_ms < STUCK_MS {
+            Severity::Doubtful
+        } else if has_commit || cursor.position < self.log.stable_end {
             Severity::Problem
         } else {
-            Severity::Doubtful
+            // It may mean to read the whole partition again and again.
+            Severity::Note
         };
         let observed = format!(
-            "It has gone back to offset {} of {} {} in {}, and commits nothing beyond. The application probably fails \
-             on a record there and tries it again, or keeps seeking to that offset.",
+            "It has gone back to offset {} of {} {} in {}, and has not moved its commit. The application probably \
+             fails on a record there and tries it again, or keeps seeking to that offset.",
             again.offset,
             partition_name(self.topic, self.log.partition),
             times(again.count),
@@ -157,23 +177,42 @@ impl Owned<'_> {
         Some(self.stuck(severity, observed, LOOK_AT_THE_RECORD))
     }
 
+    /// How long ago a committed offset of any partition of this member last moved.
+    fn progress_age_ms(&self) -> Option<u64> {
+        let (member, details) = (self.member, self.details);
+        // A broker of 0.1.22 does not say, and may have left out the partition that moves.
+        member.standstill_ms.or_else(|| {
+            let listed: usize = member.owned.iter().map(|it| it.partitions.len()).sum();
+            if self.group.hides_topics || !details.has_all_commits || listed < member.partitions {
+                return details.progress_age_ms;
+            }
+            let own = details
+                .commits
+                .iter()
+                .filter(|it| member.owns(&it.topic, it.partition));
+            own.map(|it| it.unchanged_ms).min()
+        })
+    }
+
     fn has_stopped(&self, cursor: Option<&Cursor>, offset: i64, still_ms: u64) -> Option<Finding> {
         let stopped_ms = cursor.map_or(still_ms, |it| it.fetch_age_ms.min(still_ms));
-        if stopped_ms < STILL_MS || (cursor.is_none() && !self.cluster.has_all_cursors()) {
+        let untracked = || self.cluster.untracked_in(self.topic);
+        let may_be_untracked = untracked().any(|it| may_be_same(it, self.member.client.as_ref()));
+        if stopped_ms < STILL_MS || (cursor.is_none() && may_be_untracked) {
             return None;
         }
         // A consumer may work off one partition after the other, and some fetch with another client id than they join.
-        let works_elsewhere = self
-            .details
-            .progress_age_ms
-            .is_some_and(|ms| ms < stopped_ms);
+        let poll_interval_ms = self.member.rebalance_timeout_ms;
+        let works_elsewhere =
+            (self.progress_age_ms()).is_some_and(|ms| ms < stopped_ms && ms <= poll_interval_ms);
         let readers = self.cluster.topic(self.topic).open_cursors();
         let mut readers = readers.filter(|it| it.partition == self.log.partition);
-        let may_be_other = cursor.is_none() && readers.any(|it| it.fetch_age_ms < stopped_ms);
+        let may_be_other = cursor.is_none()
+            && (untracked().next().is_some() || readers.any(|it| it.fetch_age_ms < stopped_ms));
         // Its last fetch brought records that it has not committed yet, and it has until its next poll is due.
         let may_be_working = cursor
             .is_some_and(|it| it.position <= offset && delivered_ms(it, it.position).is_some())
-            && stopped_ms <= self.member.rebalance_timeout_ms;
+            && stopped_ms <= poll_interval_ms;
         // It is never a problem, because pause() is there to stop for as long as the application likes.
         let severity = if stopped_ms < STUCK_MS || works_elsewhere || may_be_other || may_be_working
         {
@@ -185,7 +224,7 @@ impl Owned<'_> {
             Some(commit) => format!("its commit has stayed at offset {}", commit.offset),
             None => "it has committed nothing there".to_owned(),
         };
-        let observed = format!(
+        let mut observed = format!(
             "It sends heartbeats, but has not fetched from {} for {}, and {place}, with {} waiting. It is still \
              working off its last fetch, has paused the partition, does not poll, or gets an error for one record at \
              every poll, such as from a deserializer.",
@@ -193,6 +232,12 @@ impl Owned<'_> {
             duration(stopped_ms),
             counted(self.log.stable_end - offset, "record")
         );
+        if may_be_working {
+            observed += &format!(
+                " max.poll.interval.ms allows slow work for another {}.",
+                duration(poll_interval_ms - stopped_ms)
+            );
+        }
         let change = "Check in the application's log whether it gets on. If one record keeps failing, handle its \
                       error, or stop the members and move the offset with `highwater groups reset`.";
         Some(self.stuck(severity, observed, change))
@@ -255,10 +300,32 @@ fn one_short(cluster: &Cluster<'_>, group: &GroupReport, commit: &Commit) -> Opt
     Some(finding.with(severity))
 }
 
+/// Whether the reader of `cursor` has committed in this topic. Without an owner, any commit may be its own.
+fn may_have_committed(group: &GroupReport, cursor: &Cursor) -> bool {
+    let owner = owner(group, &cursor.topic, cursor.partition);
+    commits(group).iter().any(|it| {
+        it.topic == cursor.topic && owner.is_none_or(|owner| owner.owns(&it.topic, it.partition))
+    })
+}
+
+/// Whether a new member without a commit has started where `auto.offset.reset` does not lead, or where an earlier one
+/// had stopped. A running member does the same when it reconnects.
+fn has_own_offset(topic: &Topic<'_>, group: &GroupReport, cursor: &Cursor) -> bool {
+    let start = cursor.start;
+    let is_inside = start.log_start < start.offset && start.offset < start.log_end;
+    follows_join(cursor, group)
+        && ((is_inside && start.origin != Origin::End)
+            || topic.predecessors(cursor).any(|it| may_belong(it, group)))
+}
+
 /// A group may keep its offsets elsewhere, or want all records at each start, so this never counts.
 fn never_commits(cluster: &Cluster<'_>, group: &GroupReport, name: &str) -> Option<Finding> {
     let topic = cluster.topic(name);
-    let own = topic.cursors.iter().filter(|it| may_belong(it, group));
+    let own =
+        (topic.cursors.iter()).filter(|it| may_belong(it, group) && !may_have_committed(group, it));
+    if own.clone().any(|it| has_own_offset(topic, group, it)) {
+        return None;
+    }
     let served = own.filter(|it| {
         delivered_ms(it, it.start.offset)
             .is_some_and(|ms| ms >= STILL_MS || it.closed_age_ms.is_some())
@@ -283,13 +350,12 @@ fn never_commits(cluster: &Cluster<'_>, group: &GroupReport, name: &str) -> Opti
         last.client.as_ref(),
         last.closed_age_ms.unwrap_or(0),
         format!(
-            "It started {} and got records of topic {}, but the group has committed no offset there. So its next \
-             start follows auto.offset.reset, and repeats or skips records.{causes}{codec}",
+            "It started {} and got records of {}, but the group has committed no offset there.{causes}{codec}",
             ago(last.start.age_ms),
-            quoted(name)
+            partition_name(name, last.partition)
         ),
-        "Unless it stores its offsets elsewhere, commit or mark each processed record, or set enable.auto.commit=true, \
-         and close the consumer before the process ends.",
+        "If it stores its offsets elsewhere, change nothing. Otherwise its next start follows auto.offset.reset: commit \
+         or mark each processed record, or set enable.auto.commit=true, and close the consumer before the process ends.",
     );
     Some(finding.with(Severity::Doubtful))
 }

@@ -12,7 +12,7 @@ use highwater_diagnosis::traffic::{Cursor, Origin};
 use highwater_diagnosis::{About, Client, Event, RECENT_MS};
 
 use super::GroupCause;
-use crate::cluster::{Cluster, SKEW_MS, commit, commits, follows, may_be_same, may_belong};
+use crate::cluster::{Cluster, SKEW_MS, Topic, commit, commits, follows, may_be_same, may_belong};
 use crate::words::counted;
 use crate::{Finding, Severity};
 
@@ -26,6 +26,8 @@ struct Start<'a> {
     client: Option<&'a Client>,
     /// `None` from a broker that reports no cursors.
     cursor: Option<&'a Cursor>,
+    /// See [`Topic::predecessors`].
+    predecessors: Vec<&'a Cursor>,
     age_ms: u64,
     is_at_end: bool,
     /// Whether it had asked for the end, and for no other offset.
@@ -38,12 +40,12 @@ struct Start<'a> {
 }
 
 impl<'a> Start<'a> {
-    fn of_cursor(cursor: &'a Cursor, all: &[&Cursor]) -> Option<Self> {
+    fn of_cursor(cursor: &'a Cursor, topic: &Topic<'a>) -> Option<Self> {
         let start = cursor.start;
         if start.log_start >= start.log_end || start.age_ms >= KEPT_MS {
             return None;
         }
-        let mut served = all.iter().filter(|it| !it.delivered.is_empty());
+        let mut served = topic.cursors.iter().filter(|it| !it.delivered.is_empty());
         // The connections of one consumer to several brokers have nothing in common but the client and the time.
         let is_own = |other: &&&Cursor| {
             other.client == cursor.client
@@ -53,6 +55,7 @@ impl<'a> Start<'a> {
         Some(Self {
             client: cursor.client.as_ref(),
             cursor: Some(cursor),
+            predecessors: topic.predecessors(cursor).collect(),
             age_ms: start.age_ms,
             is_at_end: start.origin == Origin::End || start.offset >= start.log_end,
             has_asked_for_end: start.origin == Origin::End,
@@ -74,6 +77,7 @@ impl<'a> Start<'a> {
         (reader.fetched != Fetched::Never).then(|| Self {
             client: reader.client.as_ref(),
             cursor: None,
+            predecessors: Vec::new(),
             age_ms: reader.first_age_ms,
             is_at_end: is_only_query || reader.fetched == Fetched::Nothing,
             has_asked_for_end: is_only_query,
@@ -93,6 +97,11 @@ impl<'a> Start<'a> {
             }),
             None => group.commit_age_ms.is_some() && !self.has_asked_for_end,
         }
+    }
+
+    /// Whether it goes on where a member of `group` had stopped, as with offsets that are stored elsewhere.
+    fn continues(&self, group: &GroupReport) -> bool {
+        self.predecessors.iter().any(|it| may_belong(it, group))
     }
 
     /// `None` while it is too early to say anything, or if the start explains nothing any more.
@@ -122,7 +131,7 @@ impl<'a> Start<'a> {
 pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
     let mut starts = BTreeMap::<&str, Vec<_>>::new();
     for (name, topic) in cluster.topics() {
-        let own = (topic.cursors.iter()).filter_map(|it| Start::of_cursor(it, &topic.cursors));
+        let own = (topic.cursors.iter()).filter_map(|it| Start::of_cursor(it, topic));
         starts.entry(name).or_default().extend(own);
     }
     for report in cluster.reports.iter().filter(|it| it.traffic.is_none()) {
@@ -160,7 +169,7 @@ fn starts_after<'a, 'b>(
 ) -> Vec<&'a Start<'b>> {
     let possible = starts.iter().filter(|start| {
         may_be_same(event.client.as_ref(), start.client)
-            && !group.is_some_and(|group| start.may_be_from_commit(group))
+            && !group.is_some_and(|group| start.may_be_from_commit(group) || start.continues(group))
     });
     // A tool that only looks at the offsets of a group gets the same answer, but joins nothing.
     let has_joined = group.is_some_and(|it| it.members > 0 || !it.rebalances.is_empty());
@@ -210,7 +219,9 @@ fn of_new_group(
 
 /// Watching the end of a topic is common, so this never counts.
 fn of_anybody(cluster: &Cluster<'_>, topic: &str, start: &Start<'_>) -> Option<Finding> {
-    let cursor = start.cursor.filter(|_| start.is_at_end)?;
+    let cursor = start
+        .cursor
+        .filter(|_| start.is_at_end && start.predecessors.is_empty())?;
     let may_have_resumed = || {
         let mut groups = cluster.groups();
         groups.any(|group| may_belong(cursor, group) && start.may_be_from_commit(group))

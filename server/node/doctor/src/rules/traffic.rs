@@ -220,7 +220,9 @@ impl Subject<'_> {
     }
 }
 
-/// A client that looks up a topic and leaves is a tool, or a producer whose records never left its buffer.
+/// A client that looks up a topic and leaves is a tool, or a producer whose records never left its buffer. It is named
+/// only if its id says that it is a producer: some producers ask for all topics at once, which leaves no trace, so the
+/// one client that is seen may be the tool with which the user looked for the records.
 fn never_wrote(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
     // A consumer has nothing to write, and a client that was refused has tried.
     let excused = cluster.events().filter(|it| {
@@ -235,26 +237,30 @@ fn never_wrote(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
     gone.filter_map(move |event| {
         let name = event.about.topic.as_deref()?;
         let (topic, client) = (cluster.topic(name), event.client.as_ref());
-        let is_used = !cluster.has_all_writers()
+        let is_empty = topic.logs.values().all(|log| log.end == 0);
+        let is_used = !(is_empty || cluster.has_all_writers())
             || topic.writers.iter().any(|it| it.age_ms <= event.first_age_ms + SKEW_MS || may_be_same(it.client.as_ref(), client))
             || (topic.cursors.iter()).any(|it| may_be_same(it.client.as_ref(), client));
-        let is_producer = client.is_some_and(|it| it.id.contains("producer"));
-        let is_empty = topic.logs.values().all(|log| log.end == 0);
-        if topic.logs.is_empty() || is_used || excused.contains(&event.client) || !(is_producer || is_empty) {
+        if topic.logs.is_empty() || is_used || excused.contains(&event.client) {
             return None;
         }
+        let name = quoted(name);
+        let (severity, who, seen) = if client.is_some_and(|it| it.id.contains("producer")) {
+            let seen = format!("It looked up topic {name} and disconnected, and no record has arrived since. If it had records, it");
+            (Severity::Doubtful, event.who(), seen)
+        } else if is_empty {
+            let seen = format!("Topic {name} is empty. If a producer had records for it, it");
+            (Severity::Usual, "an unknown producer".to_owned(), seen)
+        } else {
+            return None;
+        };
         Some(Finding {
-            severity: if is_producer { Severity::Doubtful } else { Severity::Usual },
+            severity,
             symptom: Symptom::WritesFail,
             cause: Cause::NeverWrote,
             about: event.about.clone(),
-            who: event.who(),
-            observed: format!(
-                "It looked up topic {} and disconnected, and no record has arrived since. A tool does that. If it \
-                 is a producer, it ended before it had sent its records, failed on them itself, or cannot reach the \
-                 leader.",
-                quoted(name)
-            ),
+            who,
+            observed: format!("{seen} ended before it had sent them, failed on them itself, or cannot reach the leader."),
             change: "Call flush() or close() before the program ends, and check the result of each send.".to_owned(),
             age_ms: event.age_ms,
         })

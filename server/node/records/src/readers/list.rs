@@ -78,10 +78,11 @@ impl<T: Listed> List<T> {
         self.forgotten_end.is_some_and(is_recent)
     }
 
-    /// Whether no open connection is missing. Only its session still refers to one that is.
-    pub(super) fn is_complete(&self) -> bool {
-        let mut missing = self.displaced.iter().filter(|it| it.strong_count() == 1);
-        missing.all(|it| it.upgrade().is_none_or(|it| it.closed_at().is_some()))
+    /// The open connections that are missing. Only its session still refers to each.
+    pub(super) fn missing(&self) -> Vec<Arc<T>> {
+        let unlisted = self.displaced.iter().filter(|it| it.strong_count() == 1);
+        let unlisted = unlisted.filter_map(Weak::upgrade);
+        unlisted.filter(|it| it.closed_at().is_none()).collect()
     }
 }
 
@@ -116,8 +117,8 @@ mod tests {
             (list.all.len(), &*list.all[0].client.id),
             (CAPACITY, "quiet")
         );
-        assert!(!list.is_complete());
+        assert!(!list.missing().is_empty());
         drop(sessions);
-        assert!(list.is_complete());
+        assert!(list.missing().is_empty());
     }
 }

@@ -26,6 +26,7 @@ use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::partition::Partition;
 use highwater_replication::runtime::read::ReadIsolation;
+use highwater_storage::TopicId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -35,6 +36,7 @@ use self::slots::Slots;
 use self::writers::Writer;
 
 const MAX_CURSORS: usize = 64;
+const MAX_UNTRACKED_TOPICS: usize = 16;
 const MAX_NOTES: usize = 32;
 /// Keeps more consumers than fit from displacing each other with every fetch.
 const RELISTED_AFTER: Duration = Duration::from_secs(30);
@@ -68,6 +70,8 @@ pub(crate) struct Connection {
     id: u64,
     client: Client,
     cursors: Slots<Cursor, MAX_CURSORS>,
+    /// The topics of the partitions for which `cursors` had no room.
+    untracked: Slots<TopicId, MAX_UNTRACKED_TOPICS>,
     pub(crate) fetching: Fetching,
     has_fetched: AtomicBool,
     has_got_records: AtomicBool,
@@ -200,14 +204,23 @@ impl Readers {
         let (_, topic) = partition.topic_id().0.as_u64_pair();
         let key = topic.wrapping_add(partition.topic_partition().partition.unsigned_abs().into());
         let place = (key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 58) as usize;
-        connection.cursors.find_or_add(
+        let cursor = connection.cursors.find_or_add(
             place,
             |cursor| cursor.is_in(partition),
             || {
                 self.keep_listed(connection);
                 Cursor::new(partition)
             },
-        )
+        );
+        if cursor.is_none() && !connection.untracked.has_overflowed() {
+            let id = partition.topic_id();
+            (connection.untracked).find_or_add(
+                topic as usize % MAX_UNTRACKED_TOPICS,
+                |it| *it == id,
+                || id,
+            );
+        }
+        cursor
     }
 
     fn keep_listed(&self, connection: &Arc<Connection>) {

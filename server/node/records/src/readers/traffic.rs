@@ -3,16 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::Ordering::Relaxed;
 
-use highwater_diagnosis::traffic::{Cursor, LogRange, TopicLogs, Traffic};
+use highwater_diagnosis::traffic::{Cursor, LogRange, TopicLogs, Traffic, Untracked};
 use highwater_host::clock;
 use highwater_replication::cluster::topic_name::is_internal;
 use highwater_replication::runtime::partition::Partition;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_storage::TopicId;
 
 use super::report::{age_ms, has_markers};
 use super::{Connection, Readers};
 
 const MAX_CURSORS: usize = 1000;
+const MAX_UNTRACKED: usize = 1000;
 const MAX_WRITERS: usize = 500;
 const MAX_LOGS: usize = 2000;
 /// A consumer that reads from a follower fetches more often than this.
@@ -35,20 +37,25 @@ impl Readers {
         };
         let mut all = of_topics(false).chain(of_topics(true));
         let cursors = Vec::from_iter(all.by_ref().take(MAX_CURSORS));
-        let has_all_cursors = all.all(|cursor| cursor.closed_age_ms.is_some())
-            && self.connections.lock().is_complete()
-            && !(connections.iter()).any(|it| {
-                it.cursors.has_overflowed()
-                    && it.has_fetched.load(Relaxed)
-                    && it.closed_at.get().is_none()
-            });
-
         let hosted = replicas.partitions();
         let topics = HashMap::from_iter(hosted.iter().map(|it| (it.topic_id(), &**it)));
+        let left_out = all.filter(|cursor| cursor.closed_age_ms.is_none());
+        let mut untracked = BTreeSet::from_iter(left_out.map(|cursor| Untracked {
+            client: cursor.client,
+            topic: Some(cursor.topic),
+        }));
+        let unlisted = self.connections.lock().missing();
+        untracked.extend(unlisted.into_iter().map(|it| it.untracked_in(None)));
+        untracked.extend(
+            connections
+                .iter()
+                .flat_map(|it| it.report_untracked(&topics)),
+        );
+
         let listed = self.writers.lock().recent();
         let mut writers = Vec::from_iter(listed.iter().flat_map(|it| it.report(&topics, now_ms)));
         let has_all_writers = writers.len() <= MAX_WRITERS
-            && self.writers.lock().is_complete()
+            && self.writers.lock().missing().is_empty()
             && !self.writers.lock().lacks_closed()
             && !listed.iter().any(|it| it.has_overflowed());
         writers.sort_by_key(|it| (is_other(&it.topic), it.age_ms));
@@ -56,7 +63,8 @@ impl Readers {
         Traffic {
             logs: logs(replicas, &cursors, first),
             cursors,
-            has_all_cursors,
+            has_all_cursors: untracked.is_empty(),
+            untracked: (untracked.len() <= MAX_UNTRACKED).then(|| Vec::from_iter(untracked)),
             writers,
             has_all_writers,
         }
@@ -64,6 +72,26 @@ impl Readers {
 }
 
 impl Connection {
+    fn untracked_in(&self, topic: Option<String>) -> Untracked {
+        Untracked {
+            client: Some(self.client.clone()),
+            topic,
+        }
+    }
+
+    /// The topics in which it lacks cursors. `hosted` has one partition of each topic.
+    fn report_untracked(&self, hosted: &HashMap<TopicId, &Partition>) -> Vec<Untracked> {
+        if !self.has_fetched.load(Relaxed) || self.closed_at.get().is_some() {
+            return Vec::new();
+        }
+        if self.untracked.has_overflowed() {
+            return vec![self.untracked_in(None)];
+        }
+        let partitions = self.untracked.iter().filter_map(|id| hosted.get(id));
+        let names = partitions.map(|it| it.topic_partition().topic.to_string());
+        names.map(|name| self.untracked_in(Some(name))).collect()
+    }
+
     fn report_cursors(
         &self,
         is_wanted: impl Fn(&str) -> bool,

@@ -51,6 +51,9 @@ pub struct Member {
     pub owned: Vec<TopicPartitions>,
     /// The number of its partitions.
     pub partitions: usize,
+    /// For how long no committed offset of its partitions has moved, including those that are left out, but at most the
+    /// [`state_age_ms`](GroupDetails::state_age_ms). `None` from a broker of 0.1.22.
+    pub standstill_ms: Option<u64>,
     /// The time since its last heartbeat; 0 while a request of it is parked.
     pub silent_ms: u64,
     /// Whether it has been silent for longer than a running member would be.
@@ -89,6 +92,13 @@ pub struct Commit {
     pub unchanged_ms: u64,
 }
 
+impl Member {
+    /// Whether the partition is among those in [`owned`](Self::owned).
+    pub fn owns(&self, topic: &str, partition: i32) -> bool {
+        (self.owned.iter()).any(|it| it.topic == topic && it.partitions.contains(&partition))
+    }
+}
+
 impl GroupDetails {
     /// The size, in items of about 100 bytes of a report.
     pub fn items(&self) -> usize {
@@ -111,7 +121,7 @@ impl GroupDetails {
                 member.partitions = visible.sum::<usize>().max(1);
             }
             if !viewer.sees(Resource::Cluster) {
-                viewer.hide(&mut member.client);
+                viewer.hide_member(&mut member.client);
             }
         }
     }

@@ -182,13 +182,13 @@ impl GroupReport {
         }
         // A coordinator does not know the logins of members, so none counts as the viewer's own.
         if !viewer.sees(Resource::Cluster) {
-            let clients = self.clients.iter().filter(|_| viewer.reads_masks);
-            self.clients = clients.map(Client::masked).collect();
+            let clients = self.clients.iter();
+            self.clients = clients.filter_map(|it| viewer.mask_of_member(it)).collect();
             if let Some(idle) = &mut self.idle {
-                viewer.hide(&mut idle.client);
+                viewer.hide_member(&mut idle.client);
             }
             for rebalance in &mut self.rebalances {
-                viewer.hide(&mut rebalance.client);
+                viewer.hide_member(&mut rebalance.client);
             }
         }
     }

@@ -1,13 +1,15 @@
 //! The rules at their limits, on made-up reports without traffic, as a broker of 0.1.22 sends them.
 //! `compat-tests/tests/doctor` has real clients.
 
+mod masks;
+mod progress;
 mod traffic;
 
 use highwater_diagnosis::groups::RebalanceCause::{
     Joined, Left, Requested, Returned, SessionTimeout,
 };
 use highwater_diagnosis::groups::*;
-use highwater_diagnosis::{About, Client, Event, Report, Resource, Viewer, What};
+use highwater_diagnosis::{About, Client, Event, MaskKey, Report, Resource, Viewer, What};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
 
@@ -226,6 +228,7 @@ fn a_viewer_learns_no_name_that_it_may_not_describe() {
             user: "User:alice",
             may_describe: &|resource| resource != denied,
             reads_masks: true,
+            mask_key: Some(&MaskKey::new(b"secret")),
         });
         assert!(!format!("{report:?}").contains(name), "{report:?}");
         assert_finds(
@@ -342,6 +345,21 @@ fn an_offset_out_of_range_is_forgotten_on_an_idle_topic() {
             .push(reader(reading, minutes * 60_000));
         assert_finds(&report, is_found.then_some(GroupCause::OffsetOutOfRange));
     }
+}
+
+#[test]
+fn other_members_commits_do_not_excuse_a_crash_loop_if_a_topic_is_hidden() {
+    let runs = (0..3).flat_map(|it| [(60 * it, it, Joined), (60 * it + 5, it, Left)]);
+    let mut report = report(130, &Vec::from_iter(runs));
+    report.groups.ends.push(TopicEnds {
+        topic: "orders".to_owned(),
+        partitions: vec![(0, 5)],
+        repeated_starts: vec![(0, 4)],
+    });
+    let group = &mut report.groups.groups[0];
+    group.hides_topics = true;
+    group.details.get_or_insert_default().progress_age_ms = Some(1000);
+    assert_finds(&report, Some(GroupCause::DyingAtOffset));
 }
 
 #[test]

@@ -1,19 +1,20 @@
 //! The rules that rest on cursors and members, each beside the healthy application that looks most like it.
 
 use highwater_diagnosis::groups::{
-    Awaited, Commit, GroupDetails, GroupEvent, GroupReport, IdleMembers, Member, TopicPartitions,
+    Awaited, Commit, GroupDetails, GroupEvent, GroupReport, IdleMembers, Member, Rebalance,
+    TopicPartitions,
 };
 use highwater_diagnosis::traffic::*;
-use highwater_diagnosis::{About, Client, Event, Report, Resource, Viewer, What};
+use highwater_diagnosis::{About, Client, Event, MaskKey, Report, Resource, Viewer, What};
 
 use crate::GroupCause::{self, *};
 use crate::Severity::{self, Doubtful, Note, Problem, Usual};
 use crate::{Cause, Scope, examine, facts};
 
 /// How long ago the group became stable, and its member started.
-const AGE_MS: u64 = 100_000;
+pub(super) const AGE_MS: u64 = 100_000;
 
-fn client(id: &str) -> Option<Client> {
+pub(super) fn client(id: &str) -> Option<Client> {
     Some(Client {
         host: "10.0.0.7".to_owned(),
         user: "User:bob".to_owned(),
@@ -21,7 +22,7 @@ fn client(id: &str) -> Option<Client> {
     })
 }
 
-fn cursor(connection: u64, offset: i64, origin: Origin) -> Cursor {
+pub(super) fn cursor(connection: u64, offset: i64, origin: Origin) -> Cursor {
     Cursor {
         client: client("rdkafka"),
         connection,
@@ -39,7 +40,7 @@ fn cursor(connection: u64, offset: i64, origin: Origin) -> Cursor {
     }
 }
 
-fn member() -> Member {
+pub(super) fn member() -> Member {
     Member {
         client: client("rdkafka"),
         subscriptions: 1,
@@ -56,16 +57,18 @@ fn member() -> Member {
 }
 
 /// A group of one member, which has read the 50 records of `orders`.
-struct World {
-    details: GroupDetails,
+pub(super) struct World {
+    pub(super) details: GroupDetails,
     idle: Option<IdleMembers>,
-    cursors: Vec<Cursor>,
+    pub(super) rebalances: Vec<Rebalance>,
+    pub(super) cursors: Vec<Cursor>,
+    pub(super) untracked: Option<Vec<Untracked>>,
     log: LogRange,
     events: Vec<Event>,
 }
 
 impl World {
-    fn committed(offset: Option<i64>, unchanged_ms: u64) -> Self {
+    pub(super) fn committed(offset: Option<i64>, unchanged_ms: u64) -> Self {
         let commit = offset.map(|offset| Commit {
             topic: "orders".to_owned(),
             offset,
@@ -84,6 +87,8 @@ impl World {
                 ..GroupDetails::default()
             },
             idle: None,
+            rebalances: Vec::new(),
+            untracked: Some(Vec::new()),
             cursors: vec![cursor(1, 0, Origin::Query)],
             log: LogRange {
                 end: 50,
@@ -94,7 +99,7 @@ impl World {
         }
     }
 
-    fn new_group_at(cursors: Vec<Cursor>) -> Self {
+    pub(super) fn new_group_at(cursors: Vec<Cursor>) -> Self {
         let event = Event {
             client: client("rdkafka"),
             about: About::group("billing").and_topic("orders"),
@@ -112,7 +117,7 @@ impl World {
         }
     }
 
-    fn report(&self) -> Report {
+    pub(super) fn report(&self) -> Report {
         let mut report = Report {
             events: self.events.clone(),
             ..Report::default()
@@ -123,12 +128,14 @@ impl World {
             topics: vec!["orders".to_owned()],
             known_for_ms: AGE_MS,
             idle: self.idle.clone(),
+            rebalances: self.rebalances.clone(),
             details: Some(self.details.clone()),
             ..GroupReport::default()
         });
         report.traffic = Some(Traffic {
             cursors: self.cursors.clone(),
-            has_all_cursors: true,
+            has_all_cursors: self.untracked.as_ref().is_some_and(Vec::is_empty),
+            untracked: self.untracked.clone(),
             has_all_writers: true,
             writers: Vec::new(),
             logs: vec![TopicLogs {
@@ -141,12 +148,13 @@ impl World {
 
     /// Also checks that a caller who may not see the clients is told the same.
     #[track_caller]
-    fn assert_tells(&self, expected: &[(GroupCause, Severity)]) {
+    pub(super) fn assert_tells(&self, expected: &[(GroupCause, Severity)]) {
         let mut restricted = self.report();
         restricted.restrict(&Viewer {
             user: "User:alice",
             may_describe: &|resource| resource != Resource::Cluster,
             reads_masks: true,
+            mask_key: Some(&MaskKey::new(b"secret")),
         });
         let text = format!("{restricted:?}");
         assert!(
@@ -172,7 +180,7 @@ impl World {
     }
 }
 
-fn scope() -> Scope {
+pub(super) fn scope() -> Scope {
     Scope {
         group: Some("billing".to_owned()),
         topic: None,
@@ -337,13 +345,14 @@ fn a_hidden_topic_changes_nothing_about_a_stuck_member() {
     let mut world = World::committed(Some(37), 40_000);
     world.cursors[0].fetch_age_ms = 40_000;
     for (progress_age_ms, findings) in [(40_000, 1), (1000, 0)] {
-        world.details.progress_age_ms = Some(progress_age_ms);
+        world.details.members[0].standstill_ms = Some(progress_age_ms);
         let mut report = world.report();
         report.groups.groups[0].topics.push("secret".to_owned());
         report.restrict(&Viewer {
             user: "User:alice",
             may_describe: &|resource| resource != Resource::Topic("secret"),
             reads_masks: true,
+            mask_key: Some(&MaskKey::new(b"secret")),
         });
         assert_eq!(examine(&[report], &scope()).findings.len(), findings);
     }
@@ -402,6 +411,24 @@ fn only_a_producer_that_is_known_not_to_have_written_is_told_to_flush() {
             ..Writer::default()
         }));
         assert_eq!(examine(&[report], &Scope::default()).remarks.len(), remarks);
+    }
+}
+
+#[test]
+fn a_tool_that_looks_at_an_empty_topic_is_not_taken_for_its_producer() {
+    for (id, is_named) in [("inspector", false), ("producer-1", true)] {
+        let mut world = World::new_group_at(Vec::new());
+        world.log = LogRange::default();
+        let event = &mut world.events[0];
+        (event.client, event.about) = (client(id), About::topic("orders"));
+        (event.what, event.is_connected) = (What::SoughtTopic, false);
+        let scope = Scope {
+            group: None,
+            topic: Some("orders".to_owned()),
+        };
+        let remarks = examine(&[world.report()], &scope).remarks;
+        assert_eq!(remarks[0].cause, Cause::NeverWrote);
+        assert_eq!(remarks[0].sentence().contains(id), is_named);
     }
 }
 

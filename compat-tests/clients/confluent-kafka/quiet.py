@@ -1,6 +1,7 @@
 """Applications that get nowhere without any error, and healthy ones that look like them.
 
-Usage: quiet.py BOOTSTRAP ROLE NAME. The topic and the group have that name. Nearly all keep librdkafka's default client id.
+Usage: quiet.py BOOTSTRAP ROLE NAME [KEY=VALUE...]. The topic and the group have that name.
+Nearly all keep librdkafka's default client id.
 """
 
 import sys
@@ -10,8 +11,8 @@ from typing import Any
 from confluent_kafka import OFFSET_END, Consumer, KafkaException, Message, Producer, TopicCollection, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-BOOTSTRAP, ROLE, NAME = sys.argv[1:]
-COMMON: dict[str, Any] = {"bootstrap.servers": BOOTSTRAP}
+BOOTSTRAP, ROLE, NAME, *SETTINGS = sys.argv[1:]
+COMMON: dict[str, Any] = {"bootstrap.servers": BOOTSTRAP, **dict(it.split("=", 1) for it in SETTINGS)}
 
 
 def fill(count: int, timestamp: int = 0) -> None:

@@ -102,7 +102,7 @@ fn healthy_clients_with_one_id_get_facts_and_no_finding() {
 }
 
 /// Waits until the facts about `topic` have `text` exactly so often.
-fn wait_for_facts(doctor: &Doctor, topic: &str, text: &str, times: usize) {
+pub(crate) fn wait_for_facts(doctor: &Doctor, topic: &str, text: &str, times: usize) {
     until(&format!("{times} facts with {text:?}"), || {
         // Each attempt starts a process.
         std::thread::sleep(std::time::Duration::from_millis(500));
@@ -153,32 +153,6 @@ fn a_consumer_of_very_many_partitions_leaves_the_facts_of_other_topics_whole() {
             facts.contains("Nobody has fetched") && !facts.contains("Left out"),
             "{facts}"
         );
-    });
-}
-
-#[test]
-fn the_masks_of_hidden_clients_agree_between_brokers() {
-    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-    let options = ClusterOptions::new()
-        .set("authorizer.class.name", authorizer)
-        .set("allow.everyone.if.no.acl.found", true);
-    with_doctor(&options, |cluster, doctor| {
-        // At least two of the leaders are not the group's coordinator.
-        cluster.create_topic("audited", &[&[1], &[2], &[3]], &[]);
-        let bootstrap = cluster.bootstrap();
-        for rule in [
-            "--allow-principal User:* --operation All",
-            "--deny-principal User:* --operation Describe",
-        ] {
-            let line = format!("--bootstrap-server {bootstrap} --add --cluster {rule}");
-            let run = own_tools::run("acls", &Vec::from_iter(line.split(' ')), b"").unwrap();
-            assert_eq!(run.status, 0, "{run:?}");
-        }
-        let mut command = librdkafka("quiet.py");
-        command.args([&bootstrap, "audited", "audited"]);
-        let _running = Running::start(command);
-        wait_for_facts(doctor, "audited", "Reader, a client, in group", 3);
-        wait_for_facts(doctor, "audited", "Reader, a client, in no group", 1);
     });
 }
 

@@ -7,7 +7,8 @@ use compat_tests::security::{Access, Login, Mechanism, Tls};
 use tempfile::NamedTempFile;
 
 use super::{REPLICAS, client, run, wait_for_line};
-use crate::support::with_doctor;
+use crate::quiet::wait_for_facts;
+use crate::support::{Running, librdkafka, with_doctor};
 
 const PASSWORD: &str = "open-sesame";
 
@@ -115,6 +116,30 @@ fn the_printed_command_grants_a_missing_acl_of_which_other_users_learn_nothing()
         }
         client(cluster, "shop", &alice()).wait_for_output("delivered");
         doctor.assert_healthy();
+    });
+}
+
+#[test]
+fn the_masks_of_hidden_clients_agree_between_brokers() {
+    with_doctor(&secured(), |cluster, doctor| {
+        // At least two of the leaders are not the group's coordinator.
+        cluster.create_topic("audited", &[&[1], &[2], &[3]], &[]);
+        let files = ["admin", "bob"].map(properties);
+        let [admin, bob] = files.each_ref().map(|file| file.path().to_str().unwrap());
+        let rule =
+            "--allow-principal User:bob --operation Describe --topic audited --group audited";
+        run(
+            cluster,
+            &format!("highwater acls --add {rule} --command-config {admin}"),
+        );
+        let login = alice().replace("=alice", "=admin");
+        let mut command = librdkafka("quiet.py");
+        command.args([&cluster.bootstrap(), "audited", "audited"]);
+        command.args(login.split_whitespace().filter(|word| word.contains('=')));
+        let _running = Running::start(command);
+        let of_bob = doctor.with(&["-F", bob]);
+        wait_for_facts(&of_bob, "audited", "Reader, a client, in group", 3);
+        wait_for_facts(&of_bob, "audited", "Reader, a client, in no group", 1);
     });
 }
 

@@ -17,7 +17,7 @@ fn start(cluster: &Cluster, role: &str) -> Running {
 
 #[test]
 fn each_way_of_getting_nowhere_is_named_with_its_severity() {
-    let cases: [(&str, &[&str]); 9] = [
+    let cases: [(&str, &[&str]); 11] = [
         ("seconds", &["expired_timestamp", "problem", "seconds"]),
         (
             "too_many_replicas",
@@ -34,6 +34,14 @@ fn each_way_of_getting_nowhere_is_named_with_its_severity() {
         (
             "paused",
             &["stuck_at_offset", "note", "offset 4,", "paused"],
+        ),
+        (
+            "paused_beside_another",
+            &["stuck_at_offset", "note", "offset 4,"],
+        ),
+        (
+            "retries_without_commit",
+            &["stuck_at_offset", "back to offset 0 "],
         ),
         (
             "retries",
@@ -94,7 +102,7 @@ fn healthy_clients_with_one_id_get_facts_and_no_finding() {
 }
 
 /// Waits until the facts about `topic` have `text` exactly so often.
-fn wait_for_facts(doctor: &Doctor, topic: &str, text: &str, times: usize) {
+pub(crate) fn wait_for_facts(doctor: &Doctor, topic: &str, text: &str, times: usize) {
     until(&format!("{times} facts with {text:?}"), || {
         // Each attempt starts a process.
         std::thread::sleep(std::time::Duration::from_millis(500));
@@ -131,6 +139,20 @@ fn a_consumer_leaves_no_reader_behind_on_a_former_leader() {
         .unwrap();
         wait_for_facts(doctor, "healthy", "last fetched offset 11", 2);
         wait_for_facts(doctor, "healthy", "Reader,", 2);
+    });
+}
+
+#[test]
+fn a_consumer_of_very_many_partitions_leaves_the_facts_of_other_topics_whole() {
+    with_doctor(&ClusterOptions::new(), |cluster, doctor| {
+        let running = start(cluster, "wide");
+        running.wait_for_output("ready");
+        wait_for_facts(doctor, "wide-many", "Some readers at broker 2", 1);
+        let facts = serde_json::to_string(&doctor.with(&["--topic", "wide"]).ask().facts).unwrap();
+        assert!(
+            facts.contains("Nobody has fetched") && !facts.contains("Left out"),
+            "{facts}"
+        );
     });
 }
 

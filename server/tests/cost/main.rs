@@ -10,6 +10,7 @@ mod brokers;
 mod client;
 #[path = "../support/node.rs"]
 mod node;
+mod wakeups;
 mod wire;
 
 use highwater_host::system::ProcessStats;
@@ -32,6 +33,8 @@ const IDLE_GROWTH: f64 = 1.5;
 struct Cost {
     /// Of the brokers, for a small request.
     allocations: f64,
+    /// How often the brokers' threads are woken for a small request.
+    wakeups: f64,
     /// Bytes that the brokers allocate for each byte of a large request: a copy adds 1.
     copies: f64,
     /// For large requests, in multiples of the bare server's.
@@ -42,16 +45,19 @@ struct Cost {
 // copies, and needs about a third of the CPU budgets.
 const PRODUCE: Cost = Cost {
     allocations: 12.0,
+    wakeups: 1.5,
     copies: 1.7,
     cpu: 6.0,
 };
 const FETCH: Cost = Cost {
     allocations: 36.0,
+    wakeups: 1.5,
     copies: 0.7,
     cpu: 11.0,
 };
 const REPLICATED_PRODUCE: Cost = Cost {
     allocations: 260.0,
+    wakeups: 6.0,
     copies: 3.9,
     cpu: 33.0,
 };
@@ -87,11 +93,14 @@ fn round(exchange: &mut Exchange) -> [f64; 3] {
 fn measure([small, large]: &mut [Exchange; 2]) -> Cost {
     let mut bare = bare_server::imitate(large);
     let rounds = [(); ROUNDS].map(|()| {
+        let woken = wakeups::so_far();
         let [allocations, ..] = round(small);
+        let wakeups = wakeups::since(&woken) as f64 / REQUESTS as f64;
         let [_, bytes, cpu] = round(large);
         let [.., bare_cpu] = round(&mut bare);
         Cost {
             allocations,
+            wakeups,
             copies: bytes / LARGE_BYTES as f64,
             cpu: cpu / bare_cpu,
         }
@@ -104,12 +113,13 @@ fn measure([small, large]: &mut [Exchange; 2]) -> Cost {
     };
     Cost {
         allocations: second_lowest(|cost| cost.allocations),
+        wakeups: second_lowest(|cost| cost.wakeups),
         copies: second_lowest(|cost| cost.copies),
         cpu: second_lowest(|cost| cost.cpu),
     }
 }
 
-/// A burst of load on the machine can spoil the CPU time of a whole attempt. A regression spoils every attempt.
+/// A burst of load on the machine can spoil the CPU time and the wake-ups of a whole attempt. A regression spoils every attempt.
 fn check(name: &str, mut exchanges: [Exchange; 2], budget: &Cost) {
     let is_within_budget = (0..ATTEMPTS).any(|_| {
         let cost = measure(&mut exchanges);
@@ -118,9 +128,12 @@ fn check(name: &str, mut exchanges: [Exchange; 2], budget: &Cost) {
             cost.allocations <= budget.allocations && cost.copies <= budget.copies,
             "{name} allocates more than {budget:?}"
         );
-        cost.cpu <= budget.cpu
+        cost.cpu <= budget.cpu && cost.wakeups <= budget.wakeups
     });
-    assert!(is_within_budget, "{name} takes more CPU than {budget:?}");
+    assert!(
+        is_within_budget,
+        "{name} takes more CPU or wake-ups than {budget:?}"
+    );
 }
 
 /// A replicated write costs about the same beside many partitions to which nobody writes.
@@ -166,6 +179,7 @@ fn requests_stay_within_their_budgets() {
                 .map(|(topic, bytes)| wire::produce_json(address, topic, bytes, codec));
             let budget = Cost {
                 allocations: JSON_ALLOCATIONS,
+                wakeups: PRODUCE.wakeups,
                 copies,
                 cpu,
             };

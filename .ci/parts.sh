@@ -60,7 +60,7 @@ part_gate() {
   step "the adapter for Kafka's suite" compat-tests/kafka-suite/run --check
 
   local selection other_crates
-  selection=$(compat-tests/run-crates --print-crates)
+  selection=$(.ci/test-other-crates --print-crates)
   read -ra other_crates <<<"$selection"
   step "the other crates, and seeds of the simulation" as_user cargo test --no-fail-fast "${other_crates[@]}"
   step "the binary and its cost" as_user cargo test --no-fail-fast --test cli --test cost

@@ -20,7 +20,7 @@ MAY_BE_IGNORED = (
     ("", 'ignore = "a measurement'),
     ("", 'cfg_attr(not(target_os = "linux"),'),
     # The part `memory` runs these in a release build.
-    ("server/tests/memory/", "cfg_attr(debug_assertions,"),
+    ("server/test-crates/memory/tests/memory/", "cfg_attr(debug_assertions,"),
     # It needs programs of a third party, which the repository does not have.
     ("compat-tests/tests/docker/demonstrations.rs", "not(has_examples)"),
 )

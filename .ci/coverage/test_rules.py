@@ -78,4 +78,4 @@ def test_only_measurements_may_be_ignored():
 def test_a_test_for_the_release_build_has_to_be_where_one_runs_it():
     source = '#[cfg_attr(\n debug_assertions,\n ignore = "slow")]'
     assert list(rules.ignored_tests("storage/src/a.rs", source))
-    assert not list(rules.ignored_tests("server/tests/memory/a.rs", source))
+    assert not list(rules.ignored_tests("server/test-crates/memory/tests/memory/a.rs", source))

@@ -66,7 +66,7 @@ jobs:
           toolchain: ${{ env.OLDEST_RUST }}
       - uses: Swatinem/rust-cache@v2
       - run: cargo test --locked
-      - run: compat-tests/run-crates --locked
+      - run: .ci/test-other-crates --locked
 
   # A job of its own, so that its failure holds back only the files for macOS.
   test-macos:
@@ -80,7 +80,7 @@ jobs:
           toolchain: ${{ env.OLDEST_RUST }}
       - uses: Swatinem/rust-cache@v2
       - run: cargo test --locked
-      - run: compat-tests/run-crates --locked
+      - run: .ci/test-other-crates --locked
 
   # Without a cache, so that nothing of an earlier run gets into a release.
   build:

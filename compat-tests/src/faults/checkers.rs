@@ -311,5 +311,4 @@ fn check_sends(history: &[Event], known: &Known, verdict: &mut Verdict) {
 }
 
 #[cfg(test)]
-#[path = "checkers_tests.rs"]
 mod tests;

@@ -335,5 +335,4 @@ fn topic_defaults(
 }
 
 #[cfg(test)]
-#[path = "broker_config_tests.rs"]
 mod tests;

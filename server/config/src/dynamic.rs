@@ -512,5 +512,4 @@ impl DynamicConfig {
 }
 
 #[cfg(test)]
-#[path = "dynamic_tests.rs"]
 mod tests;

@@ -371,5 +371,4 @@ fn fault_of_isolation_level(text: &str) -> Option<String> {
 }
 
 #[cfg(test)]
-#[path = "group_settings_tests.rs"]
 mod tests;

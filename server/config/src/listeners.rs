@@ -484,5 +484,4 @@ fn parse_protocol_map(text: &str) -> Result<BTreeMap<String, SecurityProtocol>, 
 }
 
 #[cfg(test)]
-#[path = "listeners_tests.rs"]
 mod tests;

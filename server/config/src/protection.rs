@@ -390,5 +390,4 @@ fn is_near(written: &str, right: &str) -> bool {
 }
 
 #[cfg(test)]
-#[path = "protection_tests.rs"]
 mod tests;

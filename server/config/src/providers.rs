@@ -228,5 +228,4 @@ fn reference_at_end(text: &str) -> Option<(&str, &str, &str)> {
 }
 
 #[cfg(test)]
-#[path = "providers_tests.rs"]
 mod tests;

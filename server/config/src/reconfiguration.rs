@@ -95,5 +95,4 @@ pub(crate) fn without_listeners(mut entries: Entries) -> Entries {
 }
 
 #[cfg(test)]
-#[path = "reconfiguration_tests.rs"]
 mod tests;

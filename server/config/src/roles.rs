@@ -186,5 +186,4 @@ fn parse_address(text: &str) -> Option<(String, u16)> {
 }
 
 #[cfg(test)]
-#[path = "roles_tests.rs"]
 mod tests;

@@ -269,5 +269,4 @@ impl<'a> ListenerKeys<'a> {
 }
 
 #[cfg(test)]
-#[path = "security_tests.rs"]
 mod tests;

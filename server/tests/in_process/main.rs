@@ -2,16 +2,13 @@
 //! has to be linked with the whole broker.
 
 mod broker;
-#[path = "support/child.rs"]
-mod child;
-#[path = "support/client.rs"]
-mod client;
 mod controller;
 mod docs;
 mod groups;
 mod limits;
 mod network;
-#[path = "support/node.rs"]
-mod node;
-#[path = "support/runtime.rs"]
 mod runtime;
+#[path = "../support/mod.rs"]
+mod support;
+
+use support::{child, client, node};

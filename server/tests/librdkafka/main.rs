@@ -7,11 +7,10 @@
     reason = "the suite `clients` uses more of its support code"
 )]
 
-#[path = "librdkafka/embedded_cluster.rs"]
 mod embedded_cluster;
-#[path = "../../compat-tests/tests/clients/support.rs"]
+#[path = "../../../compat-tests/tests/clients/support.rs"]
 mod support;
-#[path = "../../compat-tests/tests/clients/transact.rs"]
+#[path = "../../../compat-tests/tests/clients/transact.rs"]
 mod transact;
 
 use compat_tests::clients::Client;

@@ -9,28 +9,23 @@
     reason = "the other suites use more of their support code"
 )]
 
-#[path = "../../../compat-tests/tests/raw/acls.rs"]
-mod acls;
-#[path = "../../../compat-tests/tests/raw/api_versions.rs"]
-mod api_versions;
 #[path = "../../../compat-tests/tests/cluster/support.rs"]
 mod cluster_support;
-#[path = "../../../compat-tests/tests/raw/compare.rs"]
-mod compare;
-#[path = "../../../compat-tests/tests/raw/consumer_protocol/mod.rs"]
-mod consumer_protocol;
-#[path = "../../../compat-tests/tests/raw/requests/mod.rs"]
-mod requests;
-#[path = "../../../compat-tests/tests/raw/rights/mod.rs"]
-mod rights;
-#[path = "../../../compat-tests/tests/raw/scripts.rs"]
-mod scripts;
-#[path = "../../../compat-tests/tests/raw/security_metadata/mod.rs"]
-mod security_metadata;
-#[path = "../../../compat-tests/tests/raw/streams_groups/mod.rs"]
-mod streams_groups;
-#[path = "../../../compat-tests/tests/raw/support.rs"]
-mod support;
+#[path = "../../../compat-tests/tests/raw"]
+mod raw {
+    pub(crate) mod acls;
+    pub(crate) mod api_versions;
+    pub(crate) mod compare;
+    pub(crate) mod consumer_protocol;
+    pub(crate) mod requests;
+    pub(crate) mod rights;
+    pub(crate) mod scripts;
+    pub(crate) mod security_metadata;
+    pub(crate) mod streams_groups;
+    pub(crate) mod support;
+    pub(crate) mod versions;
+}
 mod three_brokers;
-#[path = "../../../compat-tests/tests/raw/versions.rs"]
-mod versions;
+
+// Those modules name each other from the root of their program.
+use raw::*;

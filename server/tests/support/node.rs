@@ -11,7 +11,7 @@ use highwater::api::CloseReason;
 use kafka_protocol::messages::{DescribeGroupsRequest, FindCoordinatorRequest};
 use test_kit::wait::{finish, try_finish, until};
 
-use crate::client::{Client, text};
+use super::client::{Client, text};
 
 /// An [`EmbeddedBroker`] that fails its test if it does not start or stop. Dropping it stops it.
 pub(crate) struct Node(Option<EmbeddedBroker>);

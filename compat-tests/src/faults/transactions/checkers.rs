@@ -251,5 +251,4 @@ fn check_waits(history: &History, max_wait: Duration, verdict: &mut Verdict) {
 }
 
 #[cfg(test)]
-#[path = "checkers_tests.rs"]
 mod tests;

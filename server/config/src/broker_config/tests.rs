@@ -340,7 +340,7 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
 
 #[test]
 fn the_configuration_that_apache_kafka_ships_is_taken_as_it_is() {
-    let text = include_bytes!("../../tests/cli/kraft_single_node.properties");
+    let text = include_bytes!("../../../tests/cli/kraft_single_node.properties");
     let entries = super::super::parse_properties(text).expect("well-formed");
     let config = StaticConfig::from_entries(entries).expect("acceptable entries");
     assert_eq!(config.notices(), []);

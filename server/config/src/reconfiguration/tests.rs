@@ -26,7 +26,7 @@ fn judge(config: &DynamicConfig, text: &str) -> Result<(), String> {
 
 #[test]
 fn update_modes_are_kafkas() {
-    let mut kafkas = entries(include_str!("update_modes.properties"));
+    let mut kafkas = entries(include_str!("../update_modes.properties"));
     kafkas.remove("config.providers");
     for key in keys::all() {
         let mode = kafkas.remove(key.name);

@@ -1,4 +1,7 @@
 //! The walk over what a fetch has returned for one partition: its batches, their transactions, and their records.
+//! [`replay`] follows the schema registry's topic with it.
+
+pub mod replay;
 
 use std::ops::ControlFlow;
 

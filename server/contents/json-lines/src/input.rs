@@ -23,7 +23,7 @@ pub type Warn = Arc<dyn Fn(&str) + Send + Sync>;
 pub enum Format {
     /// Lines of text in any usual encoding, which become UTF-8.
     Text,
-    /// JSON objects, for [`json_lines`](crate::json_lines). UTF-16 becomes UTF-8, and other bytes are left as they are.
+    /// JSON objects, for a [`Reader`](crate::Reader). UTF-16 becomes UTF-8, and other bytes are left as they are.
     /// A piece is empty if no object ends in the line that was read, so that a call waits for one line at most.
     Json,
     /// The bytes between line feeds.

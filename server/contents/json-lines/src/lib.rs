@@ -1,5 +1,6 @@
 //! Records as lines of JSON, which `consume --json` and the console write, and `produce --json` and a starting broker
 //! read. They also read indented objects and arrays, and the `exports` of other tools.
+//! [`input`] cuts a file into lines or JSON objects.
 //!
 //! # Invariants
 //! - Reading a written line gives the same bytes, apart from the id that its schema has in another cluster.
@@ -8,7 +9,9 @@
 //! - A line outlives its schema. If the cluster lacks that, the topic's latest schema encodes the line's JSON.
 
 mod exports;
+pub mod input;
 mod line;
+mod objects;
 mod reader;
 mod schemas;
 mod target;

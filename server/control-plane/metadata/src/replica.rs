@@ -343,5 +343,4 @@ impl MetadataReplica {
 }
 
 #[cfg(test)]
-#[path = "replica_tests.rs"]
 mod tests;

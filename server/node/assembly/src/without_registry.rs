@@ -9,7 +9,7 @@ use highwater_broker::broker::Broker;
 use highwater_config::DynamicConfig;
 use highwater_console::Console;
 use highwater_host::net::Loopback;
-use highwater_record_formats::json_lines::Schemas;
+use highwater_json_lines::Schemas;
 
 pub(crate) enum BoundRegistry {}
 

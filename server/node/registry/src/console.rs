@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use futures_util::future::BoxFuture;
 use highwater_console::{ChosenSchema, Decode, Decoded, NamedSchema, Schemas};
-use highwater_record_formats::json_lines;
+use highwater_json_lines as json_lines;
 use highwater_subjects::{Decoder, Effort, Encoder, Subjects, Version};
 use serde_json::{Value, json};
 
@@ -144,7 +144,7 @@ impl Decode for Decoding {
     ) -> Decoded<json_lines::Decoded> {
         let decoded = self.0.decode(data, header, max_bytes)?;
         let decoded = decoded.map_err(|it| it.reason.to_string());
-        Some(decoded.map(|it| highwater_record_schemas::for_line(it, data)))
+        Some(decoded.map(|it| highwater_schema_files::json_lines::for_line(it, data)))
     }
 }
 

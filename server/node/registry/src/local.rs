@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use futures_util::future::BoxFuture;
-use highwater_record_formats::json_lines::Schemas;
+use highwater_json_lines::Schemas;
 use highwater_schema_files::{CallError, Error, Options, Registry, SchemaFiles};
 use highwater_subjects::{Call, Code};
 
@@ -46,7 +46,7 @@ impl LocalRegistry {
             .registry
             .current(&mut Deadline::begin())
             .await?;
-        Ok(move || highwater_record_schemas::schemas(snapshot.subjects.clone()))
+        Ok(move || highwater_schema_files::json_lines::schemas(snapshot.subjects.clone()))
     }
 
     fn shared(&self) -> Result<Arc<Shared>, ApiError> {

@@ -6,9 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use highwater_broker::broker::{Broker, OwnClient};
 use highwater_cluster::{ClusterImage, ConfigResource};
-use highwater_record_formats::replay::{
-    BY_TOPIC_ID, Leader, Position, READ_COMMITTED, is_diverging,
-};
+use highwater_fetched::replay::{BY_TOPIC_ID, Leader, Position, READ_COMMITTED, is_diverging};
 use highwater_records::api::produce::conditional::{self, CONFLICT, Condition};
 use highwater_storage::TopicId;
 use highwater_subjects::TOPIC;

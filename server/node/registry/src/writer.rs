@@ -12,9 +12,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use highwater_fetched::replay::Position;
 use highwater_host::memory::Account;
 use highwater_host::{clock, task};
-use highwater_record_formats::replay::Position;
 use highwater_storage::record_batch::{Batches, RecordBatchBuilder, RecordReader};
 use highwater_subjects::{Allowance, Call, Code, Context, Effort, Error, Record};
 use tokio::sync::{mpsc, oneshot};

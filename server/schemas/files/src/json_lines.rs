@@ -1,8 +1,8 @@
-//! Gives [`json_lines`] the registry's schemas. This is a separate crate because the broker depends on that format, but
-//! not on the registry.
+//! The registry's schemas for files of records. The crate of those files only has a trait for them, because the broker
+//! depends on it, but not on the registry.
 
 use anyhow::{Context as _, Result, anyhow};
-use highwater_record_formats::json_lines::{self, Choice, Encoded, SchemaName, Schemas};
+use highwater_json_lines::{self as json_lines, Choice, Encoded, SchemaName, Schemas};
 use highwater_subjects::{Decoded, Decoder, Encoder, Subjects};
 use serde_json::Value;
 

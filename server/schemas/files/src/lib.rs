@@ -1,7 +1,8 @@
 //! Schemas in `.avsc`, `.proto` and `.json` files, for `highwater schemas` and `initial.schemas`.
 //!
 //! [`SchemaFiles::read`] follows the references on disk, and parses every schema without a registry. Checking and
-//! registering then use only Confluent's API, through [`Registry`].
+//! registering then use only Confluent's API, through [`Registry`]. [`json_lines`] encodes and decodes files of
+//! records by the registered schemas.
 //!
 //! # Example
 //! `orders-value.proto` imports `shop/money.proto`. That file is registered first, under the subject
@@ -15,6 +16,7 @@ mod error;
 mod files;
 mod holders;
 mod json_file;
+pub mod json_lines;
 mod outcome;
 mod registry;
 mod rehearsal;

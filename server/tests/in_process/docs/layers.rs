@@ -20,7 +20,7 @@ fn members() -> Vec<String> {
 /// The folder of the architecture's picture that holds a crate, or `None` if the crate is only for tests.
 fn folder_of(member: &str) -> Option<String> {
     match member.split('/').collect::<Vec<_>>()[..] {
-        [] | ["compat-tests"] | ["server", "tests" | "simulation", ..] => None,
+        [] | ["compat-tests"] | ["server", "test-crates" | "simulation", ..] => None,
         ["server"] => Some("server/src".to_owned()),
         ["server", folder, ..] => Some(format!("server/{folder}")),
         [folder, ..] => Some(folder.to_owned()),

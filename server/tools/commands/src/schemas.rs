@@ -9,7 +9,7 @@ use highwater_cluster_client::admin::{
     ClientProperties, Cluster, EARLIEST, KafkaError, LATEST, ResourceType, TopicPartition,
 };
 use highwater_diagnosis::Client;
-use highwater_record_formats::replay::{
+use highwater_fetched::replay::{
     BY_TOPIC_ID, Leader, Position, READ_COMMITTED, Replay, ReplayError, Step, is_diverging,
 };
 use highwater_storage::{BrokerId, LeaderEpoch, TopicId};

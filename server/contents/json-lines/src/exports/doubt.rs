@@ -1,9 +1,9 @@
 //! What a file leaves open, so that a record may differ from the one that was exported.
 
-use crate::json_lines::Part;
+use crate::Part;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::json_lines) enum Doubt {
+pub(crate) enum Doubt {
     Base64(Part),
     Base64Header,
     Replaced,
@@ -24,7 +24,7 @@ pub(in crate::json_lines) enum Doubt {
 }
 
 impl Doubt {
-    pub(in crate::json_lines) fn text(self, topic: &str) -> String {
+    pub(crate) fn text(self, topic: &str) -> String {
         match self {
             Self::Base64(part) => format!(
                 "the {0} looks like Base64, but is written as text. To decode it, use `produce --base64 {0}`.",

@@ -75,7 +75,7 @@ pub(super) fn base64(json: &str) -> Result<Vec<u8>> {
     bytes.with_context(|| format!("Base64 is expected in place of {json:.100}"))
 }
 
-pub(in crate::json_lines) fn looks_like_base64(text: &str) -> bool {
+pub(crate) fn looks_like_base64(text: &str) -> bool {
     // Short words and numbers are valid Base64 too often.
     let is_word = text.bytes().all(|it| it.is_ascii_lowercase());
     let is_number = text.bytes().all(|it| it.is_ascii_digit());

@@ -3,7 +3,7 @@ use std::sync::mpsc;
 
 use bytes::Bytes;
 
-use crate::json_lines::{Entry, Reader, Target, read};
+use crate::{Entry, Reader, Target, read};
 
 const TIME: i64 = 1_700_000_000_123;
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Error, Result, anyhow, bail, ensure};
 use highwater_config::{INITIAL_RECORDS, InitialRecords};
 use highwater_host::fs;
-use highwater_record_formats::json_lines::Entry;
+use highwater_json_lines::Entry;
 use highwater_replication::cluster::topic_name::is_internal;
 use highwater_storage::log_config::LogConfig;
 use highwater_storage::record_batch::RecordBatchBuilder;

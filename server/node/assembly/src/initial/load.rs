@@ -11,7 +11,7 @@ use highwater_broker::broker::{Broker, NotCreated, OwnClient, create_topics};
 use highwater_config::InitialTopic;
 use highwater_host::task::spawn_blocking;
 use highwater_host::{clock, fs};
-use highwater_record_formats::json_lines::{self, Entry, Schemas, Target};
+use highwater_json_lines::{self as json_lines, Entry, Schemas, Target};
 use highwater_replication::cluster::{ConfigResource, TopicImage};
 use highwater_storage::{LogConfig, TOPIC_CONFIG_KEYS};
 use highwater_wire::java::partition_of_key;

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use highwater_broker::broker::{Broker, OwnClient};
+use highwater_fetched::FetchedBatches;
+use highwater_fetched::replay::BY_TOPIC_ID;
 use highwater_host::clock;
-use highwater_record_formats::fetched::FetchedBatches;
-use highwater_record_formats::json_lines::Entry;
-use highwater_record_formats::replay::BY_TOPIC_ID;
+use highwater_json_lines::Entry;
 use highwater_records::api::produce::conditional::{self, CONFLICT, Condition};
 use highwater_replication::cluster::{ClusterImage, TopicImage};
 use highwater_storage::record_batch::{Keep, RecordBatchBuilder, RecordReader};

@@ -11,8 +11,8 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use highwater_config::Budget;
 use highwater_host::clock;
-use highwater_record_formats::json_lines;
-use highwater_record_formats::search::Search;
+use highwater_json_lines as json_lines;
+use highwater_search::Search;
 use highwater_storage::record_batch::{
     BatchError, BatchFate, Field, Keep, Record, RecordHeader, RecordReader,
 };

@@ -7,26 +7,24 @@
 mod ageing;
 mod allocations;
 mod changes;
-#[path = "../support/client.rs"]
-mod client;
 mod every_api;
 mod honest;
-#[path = "../support/node.rs"]
-mod node;
 mod requests;
 mod revocations;
 mod routes;
+#[path = "../../../../tests/support/mod.rs"]
+mod support;
 
 use std::ops::Deref;
 use std::sync::Arc;
 
 use allocations::Meter;
-use client::{Client, PATIENCE_MS, text};
 use highwater::broker::BrokerPages;
 use highwater::web::Pages as _;
 use kafka_protocol::messages::*;
-use node::Node;
 use parking_lot::{Mutex, MutexGuard};
+use support::client::{Client, PATIENCE_MS, text};
+use support::node::Node;
 use tempfile::TempDir;
 use test_kit::wait::{PATIENCE, eventually, until};
 use uuid::Uuid;

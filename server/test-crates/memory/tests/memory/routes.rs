@@ -11,8 +11,8 @@ use tokio::runtime::Runtime;
 
 use super::*;
 
-const PAGES: &str = include_str!("../../node/web/src/broker_pages.rs");
-const CALLS: &str = include_str!("../../node/console/src/calls.rs");
+const PAGES: &str = include_str!("../../../../node/web/src/broker_pages.rs");
+const CALLS: &str = include_str!("../../../../node/console/src/calls.rs");
 
 /// The texts that begin the arms of the `match`es in a file.
 fn arms(source: &str) -> impl Iterator<Item = &str> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use highwater_client::{Client, requests};
-use highwater_record_formats::fetched::aborted;
+use highwater_fetched::aborted;
 use highwater_wire::strings::topic_name;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{FetchRequest, FetchResponse};

@@ -12,7 +12,7 @@ use highwater_cluster_client::consumer::{
     Bounds, Consumer, ConsumerConfig, Offsets, Received, Reset,
 };
 use highwater_host::clock::now_ms;
-use highwater_record_formats::search::{Place, Search, Searcher};
+use highwater_search::{Place, Search, Searcher};
 use highwater_storage::record_batch::FieldKind;
 use tokio::time::{Instant, timeout};
 

@@ -4,7 +4,7 @@ use std::io::Write;
 
 use anyhow::{Error, Result, bail};
 use highwater_cluster_client::consumer::Received;
-use highwater_record_formats::json_lines::{self, Part};
+use highwater_json_lines::{self as json_lines, Part};
 use highwater_subjects::Decoded;
 
 use super::deserializer::Deserializer;
@@ -12,7 +12,7 @@ use super::template::Template;
 use crate::error::warn;
 use crate::printable;
 use crate::properties::Properties;
-use highwater_record_formats::{CoordinatorKind, Json, UnknownType};
+use highwater_internal_json::{CoordinatorKind, Json, UnknownType};
 
 const PACKAGE: &str = "org.apache.kafka.tools.consumer.";
 
@@ -116,7 +116,7 @@ impl Formatter {
 fn json_line(received: &Received, [key, value]: Decodings, out: &mut dyn Write) -> Result<()> {
     let (partition, record) = (&received.partition, &received.fetched.record);
     let decoded = [(key, &record.key), (value, &record.value)].map(|(decoded, data)| {
-        let mut decoded = highwater_record_schemas::for_line(decoded?, data.as_ref()?);
+        let mut decoded = highwater_schema_files::json_lines::for_line(decoded?, data.as_ref()?);
         decoded.json = printable::lines(&decoded.json).into_owned();
         Some(decoded)
     });

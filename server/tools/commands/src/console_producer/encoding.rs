@@ -3,7 +3,7 @@
 use anyhow::{Result, anyhow};
 use clap::Args;
 use highwater_host::text::decode_text;
-use highwater_record_formats::json_lines::{Choice, Entry, Part, SchemaName, Target};
+use highwater_json_lines::{Choice, Entry, Part, SchemaName, Target};
 
 #[derive(Debug, Args)]
 pub(super) struct SchemaOptions {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::{Result, anyhow};
 use highwater_cluster_client::producer::Record;
-use highwater_record_formats::input::{Format, Pieces};
+use highwater_json_lines::input::{Format, Pieces};
 use tokio::sync::mpsc;
 
 use crate::error::warn;

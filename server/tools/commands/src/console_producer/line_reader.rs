@@ -1,7 +1,7 @@
 //! Parses lines of headers, key and value, as Kafka's LineMessageReader does.
 
 use bytes::Bytes;
-use highwater_record_formats::json_lines::Entry;
+use highwater_json_lines::Entry;
 use regex::Regex;
 
 use crate::properties::Properties;

@@ -17,8 +17,8 @@ pub(crate) use arguments::ConsoleProducerArguments;
 use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
 use highwater_cluster_client::producer::{Pending, Producer, ProducerConfig, Record};
 use highwater_host::clock::now_ms;
-use highwater_record_formats::input::Format;
-use highwater_record_formats::json_lines::Entry;
+use highwater_json_lines::Entry;
+use highwater_json_lines::input::Format;
 use tokio::time::{Instant, timeout};
 
 use self::input::{Chunks, Input};

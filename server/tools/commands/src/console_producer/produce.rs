@@ -9,8 +9,8 @@ use bytes::Bytes;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use highwater_cluster_client::producer::Record;
-use highwater_record_formats::input::Format;
-use highwater_record_formats::json_lines::{Entry, Part, Reader, Target, is_export};
+use highwater_json_lines::input::Format;
+use highwater_json_lines::{Entry, Part, Reader, Target, is_export};
 use serde::de::IgnoredAny;
 
 use super::encoding::{SchemaOptions, encode};

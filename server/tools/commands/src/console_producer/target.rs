@@ -7,7 +7,7 @@ use highwater_cluster_client::admin::{Cluster, ResourceType, requests};
 use highwater_cluster_client::producer::Producer;
 use highwater_diagnosis::Client;
 use highwater_host::clock::now_ms;
-use highwater_record_formats::json_lines::Target;
+use highwater_json_lines::Target;
 use highwater_subjects::{Subjects, TOPIC};
 use tokio::time::timeout;
 
@@ -39,7 +39,7 @@ impl Work {
                 None
             })
         };
-        let schemas = subjects.map(highwater_record_schemas::schemas);
+        let schemas = subjects.map(highwater_schema_files::json_lines::schemas);
         Ok(Target::new(&self.arguments.topic, 1, schemas))
     }
 

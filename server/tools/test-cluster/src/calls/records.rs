@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_client::requests::{self, LATEST};
+use highwater_fetched::FetchedBatches;
 use highwater_host::clock::now_ms;
-use highwater_record_formats::fetched::FetchedBatches;
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_storage::TopicPartition;
 use highwater_storage::record_batch::{BatchError, Field, Keep, RecordBatchBuilder, RecordReader};

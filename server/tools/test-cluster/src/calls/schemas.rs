@@ -1,7 +1,7 @@
 //! Encodes and decodes the keys and values of the calls `produce` and `records` by the registry's schemas.
 
 use highwater_host::task::spawn_blocking;
-use highwater_record_formats::json_lines::{Choice, Part, SchemaName, Schemas};
+use highwater_json_lines::{Choice, Part, SchemaName, Schemas};
 
 use super::records::{MAX_ANSWER_BYTES, NewRecord, Record};
 use crate::cluster::{Cluster, in_time};

@@ -6,7 +6,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use highwater_config::{BrokerConfig, HttpAddress};
-use highwater_host::net::{self, Stream};
+use highwater_host::net::Stream;
+use highwater_http_client::{self as http, Request, StatusCode, header};
 use highwater_tls::{ClientTls, Settings};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -14,7 +15,7 @@ use super::settings::SettingsArguments;
 use super::{print, secure};
 
 /// Most that is read of what the node answers.
-const MAX_ANSWER_BYTES: u64 = 64 * 1024;
+const MAX_ANSWER_BYTES: usize = 64 * 1024;
 
 /// Selects the check of the image, whose command line is fixed.
 const CHECK_VARIABLE: &str = "HIGHWATER_HEALTH_CHECK";
@@ -176,34 +177,30 @@ fn loopback_of(host: &str) -> &str {
 }
 
 async fn connect(host: &str, port: u16, tls: Option<&Settings>) -> anyhow::Result<Stream> {
-    let stream = net::connect(&net::resolve(host, port)?, None).await?;
-    Ok(match tls {
-        Some(settings) => ClientTls::for_health_check(settings)?
-            .connect(host, stream)
-            .await?
-            .into_stream(),
-        None => stream,
-    })
+    let tls = tls.map(ClientTls::for_health_check).transpose()?;
+    Ok(http::connect_to(host, port, tls.as_ref()).await?)
 }
 
 async fn ask_http(host: &str, port: u16, tls: Option<&Settings>, path: &str) -> anyhow::Result<()> {
-    let mut stream = connect(host, port, tls).await?;
-    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await?;
-    let mut answer = String::new();
-    stream
-        .take(MAX_ANSWER_BYTES)
-        .read_to_string(&mut answer)
-        .await?;
-    let reason = answer
-        .split_once("\r\n\r\n")
-        .map_or("", |(_, body)| body)
-        .trim();
-    match answer.split_whitespace().nth(1) {
-        Some("200") => Ok(()),
-        Some(status) => bail!("status {status}: {reason}"),
-        None => bail!("the service on that port did not respond with HTTP"),
-    }
+    let stream = connect(host, port, tls).await?;
+    let request = Request::get(path)
+        .header(header::HOST, "localhost")
+        .header(header::CONNECTION, "close");
+    let response = match http::exchange(stream, request, String::new(), MAX_ANSWER_BYTES).await {
+        // The status decides, however long the reason is.
+        Ok(response) | Err(http::Error::TooLarge(response)) => response,
+        Err(error) if error.is_not_http() => {
+            bail!("the service on that port did not respond with HTTP")
+        }
+        Err(error) => return Err(error.into()),
+    };
+    ensure!(
+        response.status == StatusCode::OK,
+        "status {}: {}",
+        response.status.as_u16(),
+        String::from_utf8_lossy(&response.body).trim()
+    );
+    Ok(())
 }
 
 /// A node that answers ApiVersions has its data open and serves. It does so once before a login. It refuses this
@@ -217,7 +214,7 @@ async fn ask_listener(host: &str, port: u16, tls: Option<&Settings>) -> anyhow::
         .read_u32()
         .await
         .context("the connection was closed")?;
-    let mut answer = vec![0; u64::from(length).min(MAX_ANSWER_BYTES) as usize];
+    let mut answer = vec![0; MAX_ANSWER_BYTES.min(length as usize)];
     stream.read_exact(&mut answer).await?;
     // The correlation id and the error code.
     match answer[..] {

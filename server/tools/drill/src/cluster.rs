@@ -10,12 +10,11 @@ use anyhow::{Context as _, Result, bail, ensure};
 use highwater_cluster_client::admin::{
     self, ClientProperties, KafkaError, REQUEST_TIMEOUT_MS, TopicPartition, requests,
 };
+use highwater_http_client::{self as http, StatusCode, Uri};
 use highwater_storage::record_batch::RecordBatchBuilder;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 use crate::arguments::DrillArguments;
@@ -29,8 +28,6 @@ const SETTINGS: [&str; 2] = [
 ];
 /// Later versions name a topic by its id.
 const PRODUCE_BY_NAME: RangeInclusive<i16> = 3..=12;
-/// The HTTP status of a call that the cluster's state does not allow.
-const CONFLICT: &str = "409";
 /// How often, and at which interval, a query is tried while a leader or a coordinator is moving.
 const QUERY_ATTEMPTS: u32 = 250;
 const QUERY_INTERVAL: Duration = Duration::from_millis(100);
@@ -133,33 +130,25 @@ impl Cluster {
 
     /// Makes a call of the control API, which is a GET if `body` is null. The inner error is a conflict.
     pub(crate) async fn attempt(&self, name: &str, body: Value) -> Result<Result<Value, String>> {
-        let url = self.addresses.control_url.trim_start_matches("http://");
-        let (host, prefix) = url.split_once('/').context("the control URL has no path")?;
+        let url: Uri = format!("{}/{name}", self.addresses.control_url).parse()?;
         let (method, body) = match body {
             Value::Null => ("GET", String::new()),
             body => ("POST", body.to_string()),
         };
-        let request = format!(
-            "{method} /{prefix}/{name} HTTP/1.0\r\nHost: {host}\r\nContent-Length: {}\r\n\r\n{body}",
-            body.len()
-        );
-        let mut response = String::new();
         let exchange = async {
-            let mut stream = TcpStream::connect(host).await?;
-            stream.write_all(request.as_bytes()).await?;
-            stream.read_to_string(&mut response).await
+            let stream = http::connect(&url, None).await?;
+            http::exchange(stream, http::request(method, &url), body, usize::MAX).await
         };
         let silent = || format!("the test cluster has not answered the call {name}");
-        exchange.await.with_context(silent)?;
-        let (head, body) = response.split_once("\r\n\r\n").with_context(silent)?;
-        let body: Value = serde_json::from_str(body).with_context(silent)?;
+        let response = exchange.await.with_context(silent)?;
+        let body: Value = serde_json::from_slice(&response.body).with_context(silent)?;
         let failure = || {
             let error = body["error"].as_str().unwrap_or_default();
             format!("the test cluster's call {name} failed: {error}")
         };
-        match head.split(' ').nth(1) {
-            Some("200") => Ok(Ok(body)),
-            Some(CONFLICT) => Ok(Err(failure())),
+        match response.status {
+            StatusCode::OK => Ok(Ok(body)),
+            StatusCode::CONFLICT => Ok(Err(failure())),
             _ => bail!(failure()),
         }
     }

@@ -2,15 +2,12 @@
 
 use std::io::{self, Read};
 use std::path::PathBuf;
-use std::pin::pin;
 use std::time::Duration;
 
-use highwater_host::net::{self, Stream};
+use highwater_host::net::Stream;
 use highwater_host::{fs, task};
+use highwater_http_client::{self as http, Response, Uri, header};
 use highwater_tls::ClientTls;
-use http_body_util::{BodyExt, Limited};
-use hyper::{Request, StatusCode, Uri, header};
-use hyper_util::rt::TokioIo;
 use tokio::time::{sleep, timeout};
 
 use crate::error::SaslError;
@@ -109,9 +106,10 @@ impl Endpoint {
         let Self::Http(server) = self else {
             return false;
         };
-        let is_local = match server.host().parse::<std::net::IpAddr>() {
+        let host = http::host_of(&server.uri);
+        let is_local = match host.parse::<std::net::IpAddr>() {
             Ok(address) => address.is_loopback(),
-            Err(_) => server.host() == "localhost",
+            Err(_) => host == "localhost",
         };
         server.tls.is_none() && !is_local
     }
@@ -148,10 +146,6 @@ impl HttpServer {
         self.uri.authority().map_or("", |it| it.as_str())
     }
 
-    fn host(&self) -> &str {
-        self.uri.host().unwrap_or_default().trim_matches(['[', ']'])
-    }
-
     async fn ask_with_retries(
         &self,
         form: Option<&Form>,
@@ -174,9 +168,11 @@ impl HttpServer {
     }
 
     async fn ask(&self, form: Option<&Form>) -> Result<Vec<u8>, Failure> {
-        let stream = (timeout(self.connect_timeout, self.connect()).await)
+        let connecting = http::connect(&self.uri, self.tls.as_ref());
+        let stream = (timeout(self.connect_timeout, connecting).await)
             .map_err(|_| passing("timed out while connecting"))??;
-        let (status, body) = (timeout(self.read_timeout, self.exchange(stream, form)).await)
+        let Response { status, body } = (timeout(self.read_timeout, self.exchange(stream, form))
+            .await)
             .map_err(|_| passing("no answer in time"))??;
         if status.is_success() {
             return Ok(body);
@@ -195,65 +191,34 @@ impl HttpServer {
         })
     }
 
-    async fn connect(&self) -> Result<Stream, Failure> {
-        let host = self.host().to_owned();
-        let port = (self.uri.port_u16()).unwrap_or(if self.tls.is_some() { 443 } else { 80 });
-        let resolved = task::spawn_blocking(move || net::resolve(&host, port)).await;
-        let addresses = resolved.map_err(passing)?.map_err(passing)?;
-        let stream = net::connect(&addresses, None).await.map_err(passing)?;
-        let Some(tls) = &self.tls else {
-            return Ok(stream);
-        };
-        match tls.connect(self.host(), stream).await {
-            Ok(stream) => Ok(stream.into_stream()),
-            Err(error) => Err(Failure {
-                may_pass: !error.is_fatal(),
-                reason: error.to_string(),
-            }),
-        }
-    }
-
-    async fn exchange(
-        &self,
-        stream: Stream,
-        form: Option<&Form>,
-    ) -> Result<(StatusCode, Vec<u8>), Failure> {
-        let request = Request::builder()
-            .uri(self.uri.path_and_query().map_or("/", |it| it.as_str()))
-            .header(header::HOST, self.authority())
+    async fn exchange(&self, stream: Stream, form: Option<&Form>) -> Result<Response, http::Error> {
+        let request = http::request("GET", &self.uri)
             .header(header::USER_AGENT, "highwater")
             .header(header::ACCEPT, "application/json")
             .header(header::CACHE_CONTROL, "no-cache")
             .header(header::CONNECTION, "close");
-        let request = match form {
-            None => request.body(String::new()),
-            Some(form) => (request.method("POST"))
-                .header(header::AUTHORIZATION, &form.authorization)
-                .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
-                .body(form.body.clone()),
-        };
-        let request = request.map_err(lasting)?;
-        let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream));
-        let (mut sender, connection) = handshake.await.map_err(passing)?;
-        let mut answer = pin!(async {
-            let response = sender.send_request(request).await.map_err(passing)?;
-            let status = response.status();
-            match Limited::new(response.into_body(), MAX_BYTES)
-                .collect()
-                .await
-            {
-                Ok(body) => Ok((status, body.to_bytes().to_vec())),
-                Err(error) if error.is::<hyper::Error>() => Err(passing(error)),
-                Err(_) => Err(lasting(too_large())),
+        let (request, body) = match form {
+            None => (request, String::new()),
+            Some(form) => {
+                let request = (request.method("POST"))
+                    .header(header::AUTHORIZATION, &form.authorization)
+                    .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+                (request, form.body.clone())
             }
-        });
-        tokio::select! {
-            biased;
-            answer = &mut answer => return answer,
-            // Its errors reach the answer.
-            _ = connection => {}
+        };
+        http::exchange(stream, request, body, MAX_BYTES).await
+    }
+}
+
+impl From<http::Error> for Failure {
+    fn from(error: http::Error) -> Self {
+        Self {
+            may_pass: !error.is_fatal(),
+            reason: match error {
+                http::Error::TooLarge(_) => too_large().to_string(),
+                other => other.to_string(),
+            },
         }
-        answer.await
     }
 }
 
@@ -273,16 +238,9 @@ fn too_large() -> io::Error {
     io::Error::other(format!("the content has more than {MAX_BYTES} bytes"))
 }
 
-fn passing(reason: impl ToString) -> Failure {
+fn passing(reason: &str) -> Failure {
     Failure {
-        reason: reason.to_string(),
+        reason: reason.to_owned(),
         may_pass: true,
-    }
-}
-
-fn lasting(reason: impl ToString) -> Failure {
-    Failure {
-        may_pass: false,
-        ..passing(reason)
     }
 }

@@ -1,18 +1,16 @@
 //! A registry's API over HTTP, with the client properties of Confluent's serializers.
 
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use highwater_cluster_client::admin::ClientProperties;
-use highwater_host::net::{self, Stream};
+use highwater_host::net::Stream;
+use highwater_http_client::{self as http, StatusCode, Uri, header};
 use highwater_schema_files::{CallError, Registry};
 use highwater_tls::ClientTls;
-use http_body_util::{BodyExt as _, Limited};
-use hyper::{Request, StatusCode, Uri, header};
-use hyper_util::rt::TokioIo;
 use percent_encoding::percent_decode_str;
 use tokio::time::timeout;
 
@@ -158,17 +156,7 @@ impl Server {
     }
 
     async fn connect(&self) -> Result<Stream> {
-        let host = self.uri.host().unwrap_or_default().trim_matches(['[', ']']);
-        let port = self
-            .uri
-            .port_u16()
-            .unwrap_or(if self.tls.is_some() { 443 } else { 80 });
-        let addresses = Vec::from_iter(tokio::net::lookup_host((host, port)).await?);
-        let stream = net::connect(&addresses, None).await?;
-        Ok(match &self.tls {
-            Some(tls) => tls.connect(host, stream).await?.into_stream(),
-            None => stream,
-        })
+        Ok(http::connect(&self.uri, self.tls.as_ref()).await?)
     }
 
     async fn exchange(
@@ -178,33 +166,15 @@ impl Server {
         target: &str,
         body: String,
     ) -> Result<(StatusCode, String)> {
-        let mut request = Request::builder()
-            .method(method)
+        let mut request = http::request(method, &self.uri)
             .uri(format!("{}{target}", self.uri.path().trim_end_matches('/')))
-            .header(
-                header::HOST,
-                self.uri.authority().map_or("", |it| it.as_str()),
-            )
             .header(header::CONTENT_TYPE, MEDIA_TYPE)
             .header(header::ACCEPT, MEDIA_TYPE);
         if let Some(authorization) = &self.authorization {
             request = request.header(header::AUTHORIZATION, authorization);
         }
-        let (mut sender, connection) =
-            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-        let mut answer = pin!(async {
-            let (head, body) = sender.send_request(request.body(body)?).await?.into_parts();
-            let body = Limited::new(body, MAX_RESPONSE_BYTES)
-                .collect()
-                .await
-                .map_err(|it| anyhow!(it))?;
-            Ok((head.status, String::from_utf8(body.to_bytes().into())?))
-        });
-        tokio::select! {
-            answer = &mut answer => answer,
-            // Its errors reach the answer.
-            _ = connection => answer.await,
-        }
+        let response = http::exchange(stream, request, body, MAX_RESPONSE_BYTES).await?;
+        Ok((response.status, String::from_utf8(response.body)?))
     }
 }
 

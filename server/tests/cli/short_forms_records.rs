@@ -278,6 +278,50 @@ fn an_edit_wins_over_the_original_bytes_and_an_unknown_schema_is_refused() {
 }
 
 #[test]
+fn a_saved_protobuf_record_stays_its_message_when_another_becomes_the_first() {
+    let broker = broker_with_schemas(BUILT_IN);
+    let proto = |names: &[&str]| {
+        let message = |name| format!("message {name} {{ int32 a = 1; int32 b = 2; }}");
+        let messages = String::from_iter(names.iter().map(message));
+        format!("syntax = 'proto3'; package shop; {messages}")
+    };
+    register(&broker, "old", 2, "PROTOBUF", &proto(&["Order"]));
+    register(
+        &broker,
+        "copy-value",
+        3,
+        "PROTOBUF",
+        &proto(&["Customer", "Order"]),
+    );
+    register(&broker, "other-value", 4, "PROTOBUF", &proto(&["Customer"]));
+    register(&broker, "json", 5, "JSON", "{}");
+    broker.run("topics create other");
+    // The second has its fields in an unusual order, so its line has the original bytes too.
+    for record in [
+        "\0\0\0\0\x02\0\x08\x01\x10\x02",
+        "\0\0\0\0\x02\0\x10\x02\x08\x01",
+    ] {
+        broker.run_with("produce t --whole", record.as_bytes());
+        let mut line: Value = broker.run("consume t --last 1 -j").parse().unwrap();
+        line["value_schema_guid"] = uuid::Uuid::max().to_string().into();
+        let saved = line.to_string();
+        broker.assert_says("produce copy -j", &saved, 0, &[]);
+        let copy: Value = broker.run("consume copy --last 1 -j").parse().unwrap();
+        assert_eq!(copy["value_schema_message"], "Order");
+        assert_eq!(copy["value"], json!({"a": 1, "b": 2}));
+
+        broker.assert_says("produce other -j", &saved, 1, &["the message Order"]);
+        let first = ["the schema's first message, Customer"];
+        broker.assert_says("produce other -j --schema other-value", &saved, 0, &first);
+        broker.assert_says("produce other -j --schema json", &saved, 0, &[]);
+
+        // Release 0.1.22 did not name a first message.
+        line.as_object_mut().unwrap().remove("value_schema_message");
+        broker.assert_says("produce copy -j", &line.to_string(), 0, &first);
+    }
+}
+
+#[test]
 fn a_signal_ends_produce_although_nothing_is_acknowledged() {
     let cluster = EmbeddedCluster::start(1).unwrap();
     let all = Requests::of("Produce").count(1_000_000);

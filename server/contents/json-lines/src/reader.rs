@@ -208,6 +208,13 @@ impl Reader {
             ),
         };
         let is_replaced = self.target.replace_missing(entry.line, part, &mut choice)?;
+        let is_overridden = self
+            .target
+            .chosen(part)
+            .is_some_and(|it| it.message.is_none());
+        if is_replaced || (is_overridden && schema.guid.is_some() && schema.message.is_some()) {
+            self.target.match_message(entry.line, part, &mut choice)?;
+        }
         if let Some(original) = schema.original
             && self.restore(entry, part, &choice, json, original)?
         {

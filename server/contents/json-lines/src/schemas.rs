@@ -16,7 +16,7 @@ pub enum SchemaName {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Choice {
     pub name: SchemaName,
-    /// The Protobuf message, unless it is the schema's first.
+    /// The Protobuf message, or else the schema's first.
     pub message: Option<String>,
 }
 
@@ -39,6 +39,9 @@ pub trait Schemas: Send {
     /// that does not help.
     fn adapt(&mut self, choice: &Choice, json: &str) -> Result<Option<(String, Vec<String>)>>;
 
+    /// The name of the chosen Protobuf message. `None` if the schema lacks it, or is of another format.
+    fn message(&mut self, choice: &Choice) -> Result<Option<String>>;
+
     /// Fails if there is no such schema.
     fn check(&mut self, choice: &Choice) -> Result<()>;
 
@@ -47,7 +50,8 @@ pub trait Schemas: Send {
     /// The JSON of a key or value, or `None` if neither it nor its header names a schema.
     fn decode(&mut self, data: &[u8], header: Option<&[u8]>) -> Option<Result<String>>;
 
-    /// Makes saved bytes name the chosen schema, and returns whether they then decode to `json`.
+    /// Makes saved bytes name the chosen schema, and returns whether they then are the chosen message with
+    /// `json`.
     fn restore(
         &mut self,
         choice: &Choice,

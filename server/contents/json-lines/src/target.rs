@@ -56,6 +56,7 @@ pub(super) enum Warning {
     NoSchema(Part),
     ForeignSchema(Part),
     CurrentSchema(Part),
+    FirstMessage(Part),
     LogicalType(Part),
 }
 
@@ -174,6 +175,46 @@ impl Target {
         Ok(true)
     }
 
+    /// Finds the Protobuf message of a saved line in a schema other than the line's own. The first message stands in
+    /// only if the line names none, or if the user has chosen that schema.
+    pub(super) fn match_message(
+        &mut self,
+        line: u64,
+        part: Part,
+        choice: &mut Choice,
+    ) -> Result<()> {
+        if choice.message.is_some() && self.schemas()?.message(choice)?.is_some() {
+            return Ok(());
+        }
+        let (name, saved) = (part.name(), choice.message.take());
+        let Some(first) = self.schemas()?.message(choice)? else {
+            return Ok(());
+        };
+        let (cause, advice) = match saved {
+            None => (
+                "names no message".to_owned(),
+                format!("add `{name}_schema_message` to the lines"),
+            ),
+            Some(saved) => {
+                let cause =
+                    format!("was saved as the message {saved:.100}, which the schema lacks");
+                ensure!(
+                    self.chosen(part).is_some(),
+                    "the {name} {cause}. If it was renamed, edit `{name}_schema_message`"
+                );
+                let option = ["--key-schema-message", "--schema-message"][part as usize];
+                (cause, format!("use {option}"))
+            }
+        };
+        self.warn(Warning::FirstMessage(part), line, |_| {
+            format!(
+                "the {name} {cause}, so such records are encoded as the schema's first message, {first}. To \
+                 choose one, {advice}."
+            )
+        });
+        Ok(())
+    }
+
     /// As [`encode`](Self::encode), for JSON that was saved with an earlier version of the chosen schema. `produce`
     /// copies real topics, and cannot be undone, so only a starting broker changes such JSON.
     pub(super) fn encode_earlier(
@@ -188,9 +229,7 @@ impl Target {
         };
         let failure = |error: anyhow::Error| {
             anyhow!(
-                "{error}. It was saved with another schema: edit the line, or register that schema too. \
-                 If it is Protobuf, `{}_schema_message` names a message that is no longer the first",
-                part.name()
+                "{error}. It was saved with another schema: edit the line, or register that schema too"
             )
         };
         let adapted = match self.loader {

@@ -14,7 +14,7 @@ pub struct Decoded {
     pub json: String,
     pub id: i32,
     pub guid: Uuid,
-    /// The Protobuf message, unless it is the schema's first.
+    /// The Protobuf message. Even the first is named, because a later version may put another before it.
     pub message: Option<String>,
     /// Whether encoding `json` gives the stored bytes.
     pub is_exact: bool,

@@ -18,7 +18,7 @@ pub fn for_line(decoded: Decoded, data: &[u8]) -> json_lines::Decoded {
         json: decoded.json,
         id: decoded.id,
         guid: encoder.guid,
-        message: encoder.message,
+        message: encoder.message_name(),
     }
 }
 
@@ -76,6 +76,10 @@ impl Schemas for Registered {
         Ok(adapted.map(|it| (it.json, Vec::from_iter(it.losses))))
     }
 
+    fn message(&mut self, choice: &Choice) -> Result<Option<String>> {
+        Ok(self.encoder(choice)?.message_name())
+    }
+
     fn check(&mut self, choice: &Choice) -> Result<()> {
         self.encoder(choice).map(drop)
     }
@@ -108,6 +112,10 @@ impl Schemas for Registered {
         let Some(Ok(saved)) = self.decoder.decode(data, header.as_deref(), MAX_JSON_BYTES) else {
             return Ok(false);
         };
+        // The bytes name their message by its position, which another version of the schema may give to another one.
+        if saved.encoder.message_name() != encoder.message_name() {
+            return Ok(false);
+        }
         if saved.json == json {
             return Ok(true);
         }

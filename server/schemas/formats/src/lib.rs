@@ -253,6 +253,14 @@ impl Schema {
         }
     }
 
+    /// The name, within its package, of a Protobuf message or else of the first. `None` if there is no such message.
+    pub fn message_name(&self, message: Option<&str>) -> Option<String> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => schema.message_name(message),
+            _ => None,
+        }
+    }
+
     /// As [`encode`](Self::encode), and reports a value that fits its Avro type but not its logical type.
     ///
     /// # Errors

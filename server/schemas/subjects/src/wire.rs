@@ -191,6 +191,11 @@ impl Encoder {
         })
     }
 
+    /// The name of the Protobuf message, even if it is the first. `None` if the schema has no such message.
+    pub fn message_name(&self) -> Option<String> {
+        self.parsed.schema.message_name(self.message.as_deref())
+    }
+
     /// Byte 0, the id and the payload, or why `json` does not fit the schema.
     pub fn encode(&self, json: &str) -> highwater_schema_formats::Result<Vec<u8>> {
         Ok(self.encode_checked(json)?.0)

@@ -60,6 +60,15 @@ impl Schema {
         (name != file.message_type.first()?.name()).then(|| name.to_owned())
     }
 
+    pub(crate) fn message_name(&self, name: Option<&str>) -> Option<String> {
+        let kind = self.message_or_first(name).ok()?;
+        let (name, package) = (kind.full_name(), self.files[0].package());
+        let within = name
+            .strip_prefix(package)
+            .and_then(|it| it.strip_prefix('.'));
+        Some(within.unwrap_or(name).to_owned())
+    }
+
     pub(crate) fn encode(&self, json: &str, name: Option<&str>) -> Result<Vec<u8>> {
         let file = &self.files[0];
         let kind = self.message_or_first(name)?;

@@ -324,6 +324,36 @@ fn a_saved_file_outlives_its_schema_and_the_default_retention() {
 }
 
 #[test]
+fn a_listed_topic_keeps_old_records_unless_its_entry_has_a_retention() {
+    let dir = tempfile::tempdir().unwrap();
+    for name in ["t.jsonl", "own.jsonl"] {
+        std::fs::write(dir.path().join(name), r#"{"timestamp": 1000, "value": 1}"#).unwrap();
+    }
+    let topics = "t:3,own:retention.ms=5000,unfilled";
+    let check = |server: &str| {
+        let describe = |name| tool(server, &format!("topics --describe --topic {name}")).unwrap();
+        let [kept, own, unfilled] = ["t", "own", "unfilled"].map(describe);
+        assert!(
+            kept.contains("retention.ms=-1") && kept.contains("PartitionCount: 3"),
+            "{kept}"
+        );
+        assert!(own.contains("retention.ms=5000"), "{own}");
+        assert!(!unfilled.contains("retention.ms"), "{unfilled}");
+    };
+    let broker = Running::start(start(dir.path(), &format!("--topic {topics} --records .")));
+    check(&broker.address("PLAINTEXT://"));
+    broker.until_logged("into the topic t");
+    assert!(!broker.log().contains("older than retention.ms of t,"));
+
+    let settings = [
+        ("create.topics", topics),
+        ("initial.records", dir.path().to_str().unwrap()),
+    ];
+    let cluster = EmbeddedCluster::start_strict(3, &settings).unwrap();
+    check(&cluster.bootstrap_servers());
+}
+
+#[test]
 fn records_that_lack_their_topics_schema_get_a_warning() {
     let dir = tempfile::tempdir().unwrap();
     write_schema(dir.path(), "{'name': 'cents', 'type': 'int'}");
@@ -339,8 +369,7 @@ fn records_that_lack_their_topics_schema_get_a_warning() {
     ] {
         std::fs::write(dir.path().join(name), text).unwrap();
     }
-    let options =
-        "--schema-registry=0 --schemas . --schemas own=pay.avsc --records . --topic own:2";
+    let options = "--schema-registry=0 --schemas . --schemas own=pay.avsc --records . --topic own:2:retention.ms=1000";
     let broker = Running::start(start(dir.path(), options));
     broker.until_logged("pass --schemas unbound=FILE");
     broker.until_logged("no version of the subject foreign-value");

@@ -3,24 +3,28 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Error, Result, anyhow, bail, ensure};
-use highwater_config::{INITIAL_RECORDS, InitialRecords};
+use highwater_config::{INITIAL_RECORDS, InitialRecords, StaticConfig};
 use highwater_host::fs;
 use highwater_json_lines::Entry;
 use highwater_replication::cluster::topic_name::is_internal;
 use highwater_storage::log_config::LogConfig;
 use highwater_storage::record_batch::RecordBatchBuilder;
 
+pub(super) const RETENTION: &str = "retention.ms";
+
 #[derive(Clone)]
 pub(super) struct RecordFile {
     pub(super) topic: String,
     pub(super) path: PathBuf,
+    /// Whether `create.topics` has the topic, without a `retention.ms`.
+    pub(super) is_listed_without_retention: bool,
 }
 
 impl RecordFile {
-    /// The files that `entries` stand for. A folder that is among `schemas` may hold both kinds of files.
-    pub(super) fn list(entries: Vec<InitialRecords>, schemas: &[PathBuf]) -> Result<Vec<Self>> {
+    /// The files that `initial.records` stands for. A folder that is among `schemas` may hold both kinds of files.
+    pub(super) fn list(config: &StaticConfig, schemas: &[PathBuf]) -> Result<Vec<Self>> {
         let mut files = Vec::<Self>::new();
-        for entry in entries {
+        for entry in config.initial_records() {
             let paths = paths_of(&entry, schemas.contains(&entry.path));
             for path in paths.with_context(|| entry.path.display().to_string())? {
                 let stem = path.file_stem().unwrap_or_default().to_string_lossy();
@@ -37,7 +41,14 @@ impl RecordFile {
                         path.display()
                     );
                 }
-                files.push(Self { topic, path });
+                let mut listed = config.initial_topics().iter();
+                let is_listed_without_retention =
+                    listed.any(|it| it.name == topic && !it.settings.contains_key(RETENTION));
+                files.push(Self {
+                    topic,
+                    path,
+                    is_listed_without_retention,
+                });
             }
         }
         Ok(files)

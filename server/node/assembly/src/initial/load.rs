@@ -4,25 +4,33 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use futures_util::future::try_join_all;
 use highwater_broker::broker::{Broker, NotCreated, OwnClient, create_topics};
+use highwater_client::requests::{alter_configs, altered_resource};
 use highwater_config::InitialTopic;
 use highwater_host::task::spawn_blocking;
 use highwater_host::{clock, fs};
 use highwater_json_lines::{self as json_lines, Entry, Schemas, Target};
-use highwater_replication::cluster::{ConfigResource, TopicImage};
+use highwater_replication::cluster::{ClusterImage, ConfigResource, ResourceType, TopicImage};
 use highwater_storage::{LogConfig, TOPIC_CONFIG_KEYS};
 use highwater_wire::java::partition_of_key;
+use highwater_wire::kafka_names::error_text;
+use tokio::time::timeout;
 
-use super::file::{RecordFile, Summary, max_bytes};
+use super::file::{RETENTION, RecordFile, Summary, max_bytes};
 use super::partition::{LATEST, Partition, Patience, Unavailable};
 use super::progress::{Diverged, Progress};
 
 /// How much of a file is in memory at a time.
 const CHUNK_BYTES: usize = 4 << 20;
 const PARTITIONS_AT_ONCE: usize = 16;
+/// A file is loaded only once, and its timestamps may be older than any default retention.
+const FOR_EVER: &str = "-1";
+const ALTER_CONFIGS_VERSION: i16 = 1;
+const METADATA_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct Loader<'a> {
     broker: &'a Broker,
@@ -117,6 +125,13 @@ impl<'a> Loader<'a> {
         let check = move || Summary::of(json_lines::read(fs::open(path)?, target, |_| {}), &config);
         let summary = spawn_blocking(check).await??;
         let topic = self.create(file, summary.partitions).await?;
+        if file.is_listed_without_retention
+            && let Err(error) = self.keep_for_ever(&file.topic).await
+        {
+            // The broker's principal may lack AlterConfigs, which creating and filling the topic do not need.
+            let name = &file.topic;
+            tracing::warn!("cannot set {RETENTION}={FOR_EVER} for the topic {name}: {error:#}");
+        }
 
         let marker = self.marker(&topic)?;
         let (path, fingerprint) = (
@@ -205,9 +220,8 @@ impl<'a> Loader<'a> {
             .iter()
             .find(|it| it.name == file.topic);
         let mut wanted = InitialTopic::required(&file.topic, partitions, listed);
-        // A file is loaded only once, and its timestamps may be older than any default retention.
-        let retention = wanted.settings.entry("retention.ms".to_owned());
-        retention.or_insert_with(|| "-1".to_owned());
+        let retention = wanted.settings.entry(RETENTION.to_owned());
+        retention.or_insert_with(|| FOR_EVER.to_owned());
         let wanted = [wanted];
         let mut patience = Patience::begin(self.broker);
         loop {
@@ -219,6 +233,34 @@ impl<'a> Loader<'a> {
                 Err(NotCreated::Refused(text)) => bail!(text),
             }
         }
+    }
+
+    /// Turns off the retention by time, unless the topic has its own. A topic of `create.topics` is created before the
+    /// load, possibly by a broker that does not know of the file.
+    async fn keep_for_ever(&self, name: &str) -> Result<()> {
+        let is_set = |image: &ClusterImage| {
+            let own = image.topic_configs(name);
+            own.is_some_and(|it| it.contains_key(RETENTION))
+        };
+        if is_set(&self.broker.image()) {
+            return Ok(());
+        }
+        let change = altered_resource(
+            ResourceType::Topic.id(),
+            name,
+            [(RETENTION, Some(FOR_EVER))],
+        );
+        let (controller, request) = (&self.broker.controller, alter_configs(vec![change]));
+        let response = self
+            .client
+            .call(controller.broker_id(), ALTER_CONFIGS_VERSION, request);
+        for result in response.await.map_err(anyhow::Error::msg)?.responses {
+            ensure!(result.error_code == 0, error_text(result.error_code));
+        }
+        let arrival = timeout(METADATA_TIMEOUT, controller.publisher().wait_for(is_set)).await;
+        arrival
+            .map(drop)
+            .context("the change does not arrive in this broker's metadata")
     }
 
     /// What the lines are read for. A topic that is missing will have any partition that they name.

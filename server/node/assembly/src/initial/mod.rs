@@ -51,8 +51,7 @@ impl InitialData {
             data.schemas =
                 Some(SchemaFiles::read(&paths, &[], None).map_err(of_key(INITIAL_SCHEMAS))?);
         }
-        data.records =
-            RecordFile::list(given.initial_records(), &paths).map_err(of_key(INITIAL_RECORDS))?;
+        data.records = RecordFile::list(given, &paths).map_err(of_key(INITIAL_RECORDS))?;
         Ok(data)
     }
 

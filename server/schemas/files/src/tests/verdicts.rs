@@ -345,6 +345,56 @@ fn neighbours_and_shared_names_do_not_change_a_verdict() {
 }
 
 #[test]
+fn an_unchanged_file_that_only_shares_a_name_passes_alone() {
+    let titled = |kind| json!({"title": "Event", "type": kind}).to_string();
+    let with_header = |name| format!("message Header {{}} message {name} {{}}");
+    for (extension, [a, b, changed]) in [
+        ("json", ["string", "number", "boolean"].map(titled)),
+        ("proto", ["Pay", "Ship", "Refund"].map(with_header)),
+    ] {
+        // Under the subjects of topics, and under the files' own.
+        for suffix in ["-value", ""] {
+            let names = ["a", "b"].map(|it| format!("{it}{suffix}.{extension}"));
+            let registry = InMemory::with(&[(&names[0], &a), (&names[1], &b)]);
+            let name = format!("a.{extension}");
+            let (lines, warnings) = registry.check(&[(&name, &a)]);
+            assert!(
+                lines.len() == 1 && lines[0].starts_with("is already"),
+                "{lines:?}"
+            );
+            assert!(warnings.contains("is incompatible with b"), "{warnings}");
+            let (lines, _) = registry.check(&[(&name, &changed)]);
+            assert!(lines[0].starts_with("incompatible with a"), "{lines:?}");
+        }
+    }
+}
+
+#[test]
+fn a_file_that_one_topic_has_taken_still_fails_for_another_with_its_type() {
+    let avro = |kind| record("Order", &[kind]);
+    let json = |kind| json!({"$id": "urn:order", "title": "Order", "type": kind}).to_string();
+    let proto = |kind| format!("syntax = 'proto3'; message Order {{ {kind} id = 1; }}");
+    for (extension, old, new) in [
+        ("avsc", avro("long"), avro("string")),
+        ("json", json("number"), json("string")),
+        (
+            "proto",
+            proto("int64"),
+            proto("string") + "message Added {}",
+        ),
+    ] {
+        let [a, b, file] = ["a-value", "b-value", "order"].map(|it| format!("{it}.{extension}"));
+        let registry = InMemory::with(&[(&a, &old)]);
+        register(&registry, &read("", &[(&b, &new)]).unwrap());
+        let (lines, _) = registry.check(&[(&file, &new)]);
+        assert!(
+            lines[0].starts_with("incompatible with a-value"),
+            "{lines:?}"
+        );
+    }
+}
+
+#[test]
 fn the_body_of_a_request_gets_the_rules_of_protoc() {
     let body = json!({"schemaType": "PROTOBUF", "schema": "enum E { A = 1; B = 1; }"});
     let files = read("", &[("m.json", body.to_string())]).unwrap();

@@ -98,7 +98,13 @@ jobs:
           .ci/release-notes "$tag" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA" >target/notes.md
       - uses: mamba-org/setup-micromamba@v3
       - uses: docker/setup-qemu-action@v4
-      - run: docker/release
+      - name: Build the files
+        run: |
+          status=0
+          docker/release || status=$?
+          if [ $status != 3 ] || [ ! -e target/release-files/SHA256SUMS ]; then exit $status; fi
+          echo "::error::The build for macOS has failed, so the release has only the files for Linux."
+          printf '\nThis release has no files for macOS, because they could not be built.\n' >>target/notes.md
       - name: Test the wheel for x86-64, whose binary is also that of the archive
         run: HIGHWATER_WHEEL=$(echo target/release-files/*x86_64.whl) python/check
       - uses: actions/upload-artifact@v7
@@ -124,6 +130,7 @@ jobs:
       - name: Hold back the files for macOS
         if: needs.test-macos.result != 'success'
         run: |
+          grep -q macos release-files/SHA256SUMS || exit 0
           rm release-files/*macos*
           sed -i /macos/d release-files/SHA256SUMS
           printf '\nThis release has no files for macOS, because the tests did not pass there.\n' >>notes.md

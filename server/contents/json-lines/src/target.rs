@@ -229,7 +229,9 @@ impl Target {
         };
         let failure = |error: anyhow::Error| {
             anyhow!(
-                "{error}. It was saved with another schema: edit the line, or register that schema too"
+                "{error}. It was saved with another schema: edit the line, or register that schema too. \
+                 If it is Protobuf, `{}_schema_message` names a message that is no longer the first",
+                part.name()
             )
         };
         let adapted = match self.loader {

@@ -1,0 +1,62 @@
+//! What loading needs of a schema registry.
+
+use anyhow::Result;
+use uuid::Uuid;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SchemaName {
+    /// With a version, or else the latest.
+    Subject(String, Option<i32>),
+    Id(i32),
+    /// A hash of the schema, which is the same in every cluster, and the id to prefer if several have that hash.
+    Guid(Uuid, Option<i32>),
+}
+
+/// How a key or value is to be encoded.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Choice {
+    pub name: SchemaName,
+    /// The Protobuf message, or else the schema's first.
+    pub message: Option<String>,
+}
+
+pub struct Encoded {
+    pub data: Vec<u8>,
+    /// A value that fits its type, but not its logical type.
+    pub misfit: Option<String>,
+}
+
+pub trait Schemas: Send {
+    fn has_subject(&self, subject: &str) -> bool;
+
+    /// Whether `data` or its header names a version of `subject`.
+    fn is_of_subject(&self, subject: &str, data: &[u8], header: Option<&[u8]>) -> bool;
+
+    /// Whether `name` is a guid that no schema has.
+    fn is_missing(&self, name: &SchemaName) -> bool;
+
+    /// The JSON of an earlier version as it suits the chosen schema, and what it has lost, in words. `None` if
+    /// that does not help.
+    fn adapt(&mut self, choice: &Choice, json: &str) -> Result<Option<(String, Vec<String>)>>;
+
+    /// The name of the chosen Protobuf message. `None` if the schema lacks it, or is of another format.
+    fn message(&mut self, choice: &Choice) -> Result<Option<String>>;
+
+    /// Fails if there is no such schema.
+    fn check(&mut self, choice: &Choice) -> Result<()>;
+
+    fn encode(&mut self, choice: &Choice, json: &str) -> Result<Encoded>;
+
+    /// The JSON of a key or value, or `None` if neither it nor its header names a schema.
+    fn decode(&mut self, data: &[u8], header: Option<&[u8]>) -> Option<Result<String>>;
+
+    /// Makes saved bytes name the chosen schema, and returns whether they then are the chosen message with
+    /// `json`.
+    fn restore(
+        &mut self,
+        choice: &Choice,
+        json: &str,
+        data: &mut [u8],
+        header: Option<&mut [u8]>,
+    ) -> Result<bool>;
+}

@@ -1,0 +1,48 @@
+//! The binary as its users run it: arguments, exit codes, files, signals.
+
+#[cfg(target_os = "linux")]
+mod addresses;
+mod arguments;
+mod console;
+mod consumer_groups;
+mod directories;
+mod embedded;
+mod first_words;
+mod from_kafka;
+mod initial_data;
+mod initial_topics;
+mod kafka_volumes;
+mod layout;
+mod memory_limit;
+mod nodes;
+mod other_images;
+mod other_tools;
+mod output;
+mod pages;
+mod probes;
+mod process;
+mod protection;
+mod quiet;
+mod reconfiguring;
+mod recovery;
+mod registry_switches;
+mod release;
+mod running;
+mod schema_files;
+mod scripts;
+mod security_flags;
+mod share_groups;
+mod short_forms;
+mod short_forms_admin;
+mod short_forms_records;
+mod short_forms_schemas;
+mod starting;
+mod stored_data;
+mod stored_data_later;
+mod stored_data_removals;
+mod stored_nodes;
+#[path = "../support/mod.rs"]
+mod support;
+mod text_files;
+
+use support::{child, client, node};

@@ -182,7 +182,8 @@ impl OffsetWatch {
     fn deregister(&self, id: u64) {
         let mut waiters = self.waiters.lock();
         if let Some(position) = waiters.list.iter().position(|waiter| waiter.id == id) {
-            if waiters.list.swap_remove(position).turn != Turn::Never
+            // The order is kept, so that a waiter which registers again goes behind those that still wait.
+            if waiters.list.remove(position).turn != Turn::Never
                 && let Some(next) = waiters.list.iter_mut().find(|it| it.turn == Turn::Awaited)
             {
                 next.turn = Turn::May;
@@ -280,6 +281,19 @@ mod tests {
         watch.advance_in_turn(0);
         drop(second);
         drop(first);
+        assert!(woken(&third.0).await);
+    }
+
+    #[tokio::test]
+    async fn a_waiter_that_registers_again_overtakes_nobody() {
+        let watch = Arc::new(OffsetWatch::default());
+        let [first, second, third] = in_turn(&watch);
+        watch.advance_in_turn(1);
+        drop(first);
+        let _again = watch.register_in_turn(2, Arc::new(Notify::new()));
+        watch.advance_in_turn(2);
+        assert!(woken(&second.0).await);
+        drop(second);
         assert!(woken(&third.0).await);
     }
 

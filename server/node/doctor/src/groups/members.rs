@@ -214,6 +214,16 @@ fn has_progressed(stays: &[&Stay<'_>]) -> bool {
     })
 }
 
+/// The same for the topics that the caller may not see, by the age of the group's last progress.
+fn has_progressed_unseen(group: &GroupReport, stays: &[&Stay<'_>]) -> bool {
+    let progress_ms = group.details.as_ref().and_then(|it| it.progress_age_ms);
+    let first = stays.iter().rev().take(DEATHS).next_back();
+    group.hides_topics
+        && progress_ms
+            .zip(first)
+            .is_some_and(|(ms, it)| ms < it.departure.age_ms)
+}
+
 fn dying_at_offset(
     cluster: &Cluster<'_>,
     group: &GroupReport,
@@ -237,7 +247,8 @@ fn dying_at_offset(
             offset.filter(|offset| is_read_again(cluster, topic, partition, *offset))?;
             let series = Series::ongoing(&stopped, DEATHS, LOOP_PAUSE_MS)?;
             // A job that commits elsewhere may not have got round to this partition.
-            Some(if has_progressed(&stopped) {
+            let is_doubtful = has_progressed(&stopped) || has_progressed_unseen(group, &stopped);
+            Some(if is_doubtful {
                 series.at_most(Severity::Doubtful)
             } else {
                 series

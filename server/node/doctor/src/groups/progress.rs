@@ -158,13 +158,12 @@ impl Owned<'_> {
             .first_age_ms
             .min(still_ms)
             .saturating_sub(again.age_ms);
-        let severity = if span_ms < STUCK_MS {
-            Severity::Doubtful
-        } else if has_commit || cursor.position < self.log.stable_end {
+        // Without a commit, a reader at the end may have recovered, or mean to read the partition again and again.
+        let is_behind = has_commit || cursor.position < self.log.stable_end;
+        let severity = if span_ms >= STUCK_MS && is_behind {
             Severity::Problem
         } else {
-            // It may mean to read the whole partition again and again.
-            Severity::Note
+            Severity::Doubtful
         };
         let observed = format!(
             "It has gone back to offset {} of {} {} in {}, and has not moved its commit. The application probably \

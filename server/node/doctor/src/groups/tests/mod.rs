@@ -348,7 +348,7 @@ fn an_offset_out_of_range_is_forgotten_on_an_idle_topic() {
 }
 
 #[test]
-fn other_members_commits_do_not_excuse_a_crash_loop_if_a_topic_is_hidden() {
+fn a_job_may_make_its_progress_in_a_hidden_topic() {
     let runs = (0..3).flat_map(|it| [(60 * it, it, Joined), (60 * it + 5, it, Left)]);
     let mut report = report(130, &Vec::from_iter(runs));
     report.groups.ends.push(TopicEnds {
@@ -356,10 +356,12 @@ fn other_members_commits_do_not_excuse_a_crash_loop_if_a_topic_is_hidden() {
         partitions: vec![(0, 5)],
         repeated_starts: vec![(0, 4)],
     });
-    let group = &mut report.groups.groups[0];
-    group.hides_topics = true;
-    group.details.get_or_insert_default().progress_age_ms = Some(1000);
-    assert_finds(&report, Some(GroupCause::DyingAtOffset));
+    for (hides_topics, cause) in [(true, None), (false, Some(GroupCause::DyingAtOffset))] {
+        let group = &mut report.groups.groups[0];
+        group.hides_topics = hides_topics;
+        group.details.get_or_insert_default().progress_age_ms = Some(1000);
+        assert_finds(&report, cause);
+    }
 }
 
 #[test]

@@ -125,7 +125,7 @@ fn seeking_back_counts_whatever_the_handler_waits_or_has_committed() {
         // It waits 25 s before the third attempt, and 50 s before the fourth.
         (Some(37), 85_000, 45_000, (StuckAtOffset, Problem)),
         (Some(38), 40_000, 0, (StuckAtOffset, Problem)),
-        (None, 40_000, 0, (StuckAtOffset, Note)),
+        (None, 40_000, 0, (StuckAtOffset, Doubtful)),
         // These attempts have ended, and it works off its last fetch.
         (Some(37), 85_000, 80_000, (StuckAtOffset, Doubtful)),
         (Some(40), 40_000, 0, (StuckAtOffset, Doubtful)),

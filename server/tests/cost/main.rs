@@ -42,7 +42,8 @@ struct Cost {
 }
 
 // A debug build takes 8, 27 and 110 to 200 allocations (followers fetch once or twice for a batch), makes 1, 0 and 3.2
-// copies, and needs about a third of the CPU budgets.
+// copies, and needs about a third of the CPU budgets. A replicated write wakes the leader three times and each follower
+// once, and a second thread of the leader if both followers fetch at the same moment.
 const PRODUCE: Cost = Cost {
     allocations: 12.0,
     wakeups: 1.5,
@@ -57,7 +58,7 @@ const FETCH: Cost = Cost {
 };
 const REPLICATED_PRODUCE: Cost = Cost {
     allocations: 260.0,
-    wakeups: 6.0,
+    wakeups: 8.0,
     copies: 3.9,
     cpu: 33.0,
 };

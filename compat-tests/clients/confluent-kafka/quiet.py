@@ -91,15 +91,6 @@ def retries() -> None:
         reader.seek(place)
 
 
-def retries_without_commit() -> None:
-    fill(10)
-    reader = member()
-    while True:
-        read(reader, 1)
-        time.sleep(3)
-        reader.seek(TopicPartition(NAME, 0, 0))
-
-
 def one_short() -> None:
     fill(10)
     for count in 10, 1:

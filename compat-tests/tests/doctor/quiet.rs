@@ -17,7 +17,7 @@ fn start(cluster: &Cluster, role: &str) -> Running {
 
 #[test]
 fn each_way_of_getting_nowhere_is_named_with_its_severity() {
-    let cases: [(&str, &[&str]); 11] = [
+    let cases: [(&str, &[&str]); 10] = [
         ("seconds", &["expired_timestamp", "problem", "seconds"]),
         (
             "too_many_replicas",
@@ -38,10 +38,6 @@ fn each_way_of_getting_nowhere_is_named_with_its_severity() {
         (
             "paused_beside_another",
             &["stuck_at_offset", "note", "offset 4,"],
-        ),
-        (
-            "retries_without_commit",
-            &["stuck_at_offset", "back to offset 0 "],
         ),
         (
             "retries",

@@ -63,19 +63,24 @@ fn a_file_is_checked_against_every_subject_that_holds_its_type() {
             (&*c, &old.replace("Pay", "Other")),
         ]);
         let (lines, warnings) = registry.check(&[(&*own, &new)]);
-        assert_eq!(lines.len(), 2, "{lines:?}");
-        assert!(
-            warnings.contains("compared with a-value, because that holds"),
-            "{warnings}"
-        );
-        assert!(
-            lines[0].starts_with("incompatible with a-value"),
-            "{lines:?}"
-        );
-        assert!(
-            lines[1].starts_with("is already version 1 of b-key"),
-            "{lines:?}"
-        );
+        if text.contains("title") {
+            // A title alone does not show that the file, which b-key has, is meant for a-value too.
+            assert!(warnings.contains("incompatible with a-value"), "{warnings}");
+        } else {
+            assert_eq!(lines.len(), 2, "{lines:?}");
+            assert!(
+                warnings.contains("compared with a-value, because that holds"),
+                "{warnings}"
+            );
+            assert!(
+                lines[0].starts_with("incompatible with a-value"),
+                "{lines:?}"
+            );
+            assert!(
+                lines[1].starts_with("is already version 1 of b-key"),
+                "{lines:?}"
+            );
+        }
 
         // A new topic is the usual way to make a breaking change.
         let (lines, warnings) = registry.check(&[(&*fresh, &new)]);

@@ -23,7 +23,7 @@ use highwater::broker::BrokerPages;
 use highwater::web::Pages as _;
 use kafka_protocol::messages::*;
 use parking_lot::{Mutex, MutexGuard};
-use support::client::{Client, PATIENCE_MS, text};
+use support::client::{self, Client, PATIENCE_MS, text};
 use support::node::Node;
 use tempfile::TempDir;
 use test_kit::wait::{PATIENCE, eventually, until};

@@ -1,4 +1,4 @@
-//! Warns of a release build that has the features of tests. `server/tests/features` explains how it gets them.
+//! Warns of a release build that has the features of tests. `server/test-crates/features` explains how it gets them.
 
 use std::env;
 

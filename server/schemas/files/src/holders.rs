@@ -21,9 +21,6 @@ struct Holder {
     subject: String,
     relation: Relation,
     type_name: String,
-    /// Whether that name is all that suggests one type: a title, or a first message between files of which each has a
-    /// type that the other lacks.
-    is_doubtful: bool,
 }
 
 impl SchemaFiles {
@@ -52,12 +49,6 @@ impl SchemaFiles {
         let is_settled = |it: &Outcome<'_>| matches!(it.verdict, Verdict::Known { version, latest, .. } if version == latest);
         let settled = compared.iter().filter(|it| is_settled(&it.0));
         let settled = HashSet::<_>::from_iter(settled.map(|it| it.0.subject.clone()));
-        let unchanged = compared
-            .iter()
-            .map(|it| &it.0)
-            .chain(&own)
-            .filter(|it| is_settled(it));
-        let unchanged = HashSet::<_>::from_iter(unchanged.map(|it| it.file.subject.clone()));
         let fits =
             |it: &&Outcome<'_>| is_settled(it) || matches!(it.verdict, Verdict::Compatible { .. });
         let fitting = compared.iter().map(|it| &it.0).filter(fits);
@@ -69,7 +60,6 @@ impl SchemaFiles {
                 subject,
                 relation,
                 type_name,
-                is_doubtful,
             },
         ) in compared
         {
@@ -79,8 +69,6 @@ impl SchemaFiles {
                 relation == Relation::SameTitle || outcome.file.format == Format::Protobuf;
             let excuse = if outcome.file.is_bound {
                 Some(format!("it is for {}", outcome.file.subject))
-            } else if is_doubtful && unchanged.contains(&outcome.file.subject) {
-                Some("the file is the latest version of another subject".to_owned())
             } else if may_be_unrelated
                 && settled.contains(&subject)
                 && fitting.contains(&outcome.file.subject)
@@ -178,21 +166,11 @@ impl SchemaFiles {
                 if file.format == format
                     && let Some((relation, type_name)) = file.names.relation(&names, format)
                 {
-                    let exceeds = |one: &Names, other: &Names| {
-                        one.defined.iter().any(|it| !other.defined.contains(it))
-                    };
-                    let is_doubtful = match format {
-                        Format::Protobuf => {
-                            exceeds(&file.names, &names) && exceeds(&names, &file.names)
-                        }
-                        _ => relation == Relation::SameTitle,
-                    };
                     let subject = subject.clone();
                     holders.push(Holder {
                         subject,
                         relation,
                         type_name,
-                        is_doubtful,
                     });
                 }
             }

@@ -63,24 +63,19 @@ fn a_file_is_checked_against_every_subject_that_holds_its_type() {
             (&*c, &old.replace("Pay", "Other")),
         ]);
         let (lines, warnings) = registry.check(&[(&*own, &new)]);
-        if text.contains("title") {
-            // A title alone does not show that the file, which b-key has, is meant for a-value too.
-            assert!(warnings.contains("incompatible with a-value"), "{warnings}");
-        } else {
-            assert_eq!(lines.len(), 2, "{lines:?}");
-            assert!(
-                warnings.contains("compared with a-value, because that holds"),
-                "{warnings}"
-            );
-            assert!(
-                lines[0].starts_with("incompatible with a-value"),
-                "{lines:?}"
-            );
-            assert!(
-                lines[1].starts_with("is already version 1 of b-key"),
-                "{lines:?}"
-            );
-        }
+        assert_eq!(lines.len(), 2, "{lines:?}");
+        assert!(
+            warnings.contains("compared with a-value, because that holds"),
+            "{warnings}"
+        );
+        assert!(
+            lines[0].starts_with("incompatible with a-value"),
+            "{lines:?}"
+        );
+        assert!(
+            lines[1].starts_with("is already version 1 of b-key"),
+            "{lines:?}"
+        );
 
         // A new topic is the usual way to make a breaking change.
         let (lines, warnings) = registry.check(&[(&*fresh, &new)]);
@@ -347,56 +342,6 @@ fn neighbours_and_shared_names_do_not_change_a_verdict() {
         lines[0].starts_with("incompatible with a-value"),
         "{lines:?}"
     );
-}
-
-#[test]
-fn an_unchanged_file_that_only_shares_a_name_passes_alone() {
-    let titled = |kind| json!({"title": "Event", "type": kind}).to_string();
-    let with_header = |name| format!("message Header {{}} message {name} {{}}");
-    for (extension, [a, b, changed]) in [
-        ("json", ["string", "number", "boolean"].map(titled)),
-        ("proto", ["Pay", "Ship", "Refund"].map(with_header)),
-    ] {
-        // Under the subjects of topics, and under the files' own.
-        for suffix in ["-value", ""] {
-            let names = ["a", "b"].map(|it| format!("{it}{suffix}.{extension}"));
-            let registry = InMemory::with(&[(&names[0], &a), (&names[1], &b)]);
-            let name = format!("a.{extension}");
-            let (lines, warnings) = registry.check(&[(&name, &a)]);
-            assert!(
-                lines.len() == 1 && lines[0].starts_with("is already"),
-                "{lines:?}"
-            );
-            assert!(warnings.contains("is incompatible with b"), "{warnings}");
-            let (lines, _) = registry.check(&[(&name, &changed)]);
-            assert!(lines[0].starts_with("incompatible with a"), "{lines:?}");
-        }
-    }
-}
-
-#[test]
-fn a_file_that_one_topic_has_taken_still_fails_for_another_with_its_type() {
-    let avro = |kind| record("Order", &[kind]);
-    let json = |kind| json!({"$id": "urn:order", "title": "Order", "type": kind}).to_string();
-    let proto = |kind| format!("syntax = 'proto3'; message Order {{ {kind} id = 1; }}");
-    for (extension, old, new) in [
-        ("avsc", avro("long"), avro("string")),
-        ("json", json("number"), json("string")),
-        (
-            "proto",
-            proto("int64"),
-            proto("string") + "message Added {}",
-        ),
-    ] {
-        let [a, b, file] = ["a-value", "b-value", "order"].map(|it| format!("{it}.{extension}"));
-        let registry = InMemory::with(&[(&a, &old)]);
-        register(&registry, &read("", &[(&b, &new)]).unwrap());
-        let (lines, _) = registry.check(&[(&file, &new)]);
-        assert!(
-            lines[0].starts_with("incompatible with a-value"),
-            "{lines:?}"
-        );
-    }
 }
 
 #[test]

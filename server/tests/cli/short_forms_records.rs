@@ -317,7 +317,9 @@ fn a_saved_protobuf_record_stays_its_message_when_another_becomes_the_first() {
 
         // Release 0.1.22 did not name a first message.
         line.as_object_mut().unwrap().remove("value_schema_message");
-        broker.assert_says("produce copy -j", &line.to_string(), 0, &first);
+        for command in ["produce copy -j", "produce copy -j --schema copy-value"] {
+            broker.assert_says(command, &line.to_string(), 0, &first);
+        }
     }
 }
 

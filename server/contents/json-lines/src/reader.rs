@@ -212,7 +212,7 @@ impl Reader {
             .target
             .chosen(part)
             .is_some_and(|it| it.message.is_none());
-        if is_replaced || (is_overridden && schema.guid.is_some() && schema.message.is_some()) {
+        if is_replaced || (is_overridden && schema.guid.is_some()) {
             self.target.match_message(entry.line, part, &mut choice)?;
         }
         if let Some(original) = schema.original
@@ -257,7 +257,7 @@ impl Reader {
                 let has_message = schema.is_some_and(|it| it.message.is_some());
                 ensure!(
                     !has_message,
-                    "`{0}_schema_message` needs `{0}_subject`",
+                    "`{0}_schema_message` needs `{0}_subject`; remove it to write plain JSON",
                     part.name()
                 );
                 return Ok(None);

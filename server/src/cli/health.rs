@@ -102,6 +102,8 @@ fn within(
         .enable_all()
         .build()?;
     let asked = runtime.block_on(async { tokio::time::timeout(time_limit, asking).await });
+    // Dropping the runtime would wait for a name lookup that hangs.
+    runtime.shutdown_background();
     asked.unwrap_or_else(|_| bail!("no answer within {} ms", time_limit.as_millis()))
 }
 

@@ -28,6 +28,8 @@ const SETTINGS: [&str; 2] = [
 ];
 /// Later versions name a topic by its id.
 const PRODUCE_BY_NAME: RangeInclusive<i16> = 3..=12;
+/// How often a call is sent whose connection ends without a response.
+const EXCHANGE_ATTEMPTS: usize = 10;
 /// How often, and at which interval, a query is tried while a leader or a coordinator is moving.
 const QUERY_ATTEMPTS: u32 = 250;
 const QUERY_INTERVAL: Duration = Duration::from_millis(100);
@@ -91,6 +93,24 @@ pub(crate) fn highwater() -> Result<Command> {
     Ok(command)
 }
 
+/// Sends a request to the control API, and again if the connection ends without a whole response.
+///
+/// The cluster closes a connection whose request is late, or whose response is not read. Both happen when a busy machine
+/// stalls the drill. A late request was not performed. Repeating any other at worst adds a fault, which a correct
+/// application survives.
+async fn exchange(method: &str, url: &Uri, body: &str) -> Result<http::Response, http::Error> {
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let stream = http::connect(url, None).await?;
+        let request = http::request(method, url);
+        match http::exchange(stream, request, body.to_owned(), usize::MAX).await {
+            Err(http::Error::Exchange(_)) if attempts < EXCHANGE_ATTEMPTS => {}
+            outcome => return outcome,
+        }
+    }
+}
+
 impl Cluster {
     /// Starts three brokers, and fills topics from the files in `records`.
     pub(crate) async fn start(arguments: &DrillArguments, records: &[String]) -> Result<Self> {
@@ -135,12 +155,8 @@ impl Cluster {
             Value::Null => ("GET", String::new()),
             body => ("POST", body.to_string()),
         };
-        let exchange = async {
-            let stream = http::connect(&url, None).await?;
-            http::exchange(stream, http::request(method, &url), body, usize::MAX).await
-        };
         let silent = || format!("the test cluster has not answered the call {name}");
-        let response = exchange.await.with_context(silent)?;
+        let response = exchange(method, &url, &body).await.with_context(silent)?;
         let body: Value = serde_json::from_slice(&response.body).with_context(silent)?;
         let failure = || {
             let error = body["error"].as_str().unwrap_or_default();
@@ -245,5 +261,31 @@ impl Cluster {
         );
         let lines = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
         Ok(lines.collect::<Result<_, _>>()?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_call_is_sent_again_if_its_connection_is_closed_but_not_for_ever() {
+        for (closed, is_answered) in [(EXCHANGE_ATTEMPTS - 1, true), (EXCHANGE_ATTEMPTS, false)] {
+            let server = TcpListener::bind("127.0.0.1:0").unwrap();
+            let url = format!("http://{}/state", server.local_addr().unwrap());
+            std::thread::spawn(move || {
+                server.incoming().take(closed).for_each(drop);
+                let (mut stream, _) = server.accept().unwrap();
+                let mut lines = BufReader::new(&stream).lines();
+                lines.find(|line| line.as_ref().unwrap().is_empty());
+                let response = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n";
+                stream.write_all(response).unwrap();
+            });
+            let response = exchange("GET", &url.parse().unwrap(), "").await;
+            assert_eq!(response.is_ok(), is_answered);
+        }
     }
 }

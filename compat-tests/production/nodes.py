@@ -100,6 +100,16 @@ class Nodes:
         """Clients need not notice them: a follower, for one, fetches a damaged batch again."""
         return [line for node in self.ids for line in self.log(node).read_text().splitlines() if " ERROR " in line]
 
+    def stop(self, *nodes: int) -> None:
+        """Stops these nodes, or all, and raises unless they exit in good order."""
+        for node in nodes or self.ids:
+            self.check_running(node)
+            self.processes[node].terminate()
+        for node in nodes or self.ids:
+            if self.processes[node].wait(PATIENCE_S) != 0:
+                self.check_running(node)
+            del self.processes[node]
+
     def kill(self, node: int) -> None:
         process = self.processes.pop(node)
         process.kill()

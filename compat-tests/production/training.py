@@ -185,7 +185,7 @@ def train(binary: Path, java: Java, folder: Path, count: int, protocol: str) -> 
             "ssl.keystore.type": "PEM",
             "ssl.keystore.location": key,
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "allow.everyone.if.no.acl.found": "true",
+            "super.users": "User:ANONYMOUS",
         }
     (properties := folder / "client.properties").write_text("".join(f"{k}={v}\n" for k, v in secure.items()))
 

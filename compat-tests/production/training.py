@@ -30,8 +30,8 @@ TOPICS = dict.fromkeys(["small", "paced", "large", "compressed", "ledger", "java
     "synced": ":flush.messages=1",
     "latest": ":compact:segment.ms=200",
 }
-ONE_RECORD_A_REQUEST = {"linger.ms": 0, "batch.num.messages": 1, "socket.nagle.disable": True}
-IDEMPOTENT = {"enable.idempotence": True}
+ONE_RECORD_A_REQUEST: dict[str, object] = {"linger.ms": 0, "batch.num.messages": 1, "socket.nagle.disable": True}
+IDEMPOTENT: dict[str, object] = {"enable.idempotence": True}
 
 
 def order(number: int) -> bytes:

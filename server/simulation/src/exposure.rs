@@ -34,6 +34,8 @@ struct Node {
     healed_ms: Option<u64>,
     /// Whether its disk has ever been full, or nearly.
     has_lacked_space: bool,
+    /// Whether one of its log directories is away now.
+    lacks_directory: bool,
     /// The registration that it had when its last run ended.
     ended_epoch: Option<BrokerEpoch>,
     /// How many faults keep it from reporting its logs now, and when one last did.
@@ -153,6 +155,14 @@ impl Exposure {
 
     pub(crate) fn has_lacked_space(&self, node: i32) -> bool {
         self.node(node, |node| node.has_lacked_space)
+    }
+
+    pub(crate) fn set_lacks_directory(&self, node: i32, lacks_directory: bool) {
+        self.node(node, |node| node.lacks_directory = lacks_directory);
+    }
+
+    pub(crate) fn lacks_directory(&self, node: i32) -> bool {
+        self.node(node, |node| node.lacks_directory)
     }
 
     /// The worst that has happened to the node's data since the cluster was last whole.

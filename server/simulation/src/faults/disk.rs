@@ -114,7 +114,9 @@ pub(super) fn directory_away(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         format_args!("{SECOND_LOG_DIR} of node {}", node.plan.id),
     );
     stop_or_kill(&node, rng);
+    let exposure = &stage.cluster.exposure;
     node.disk.detach(SECOND_LOG_DIR);
+    exposure.set_lacks_directory(node.plan.id, true);
     node.start();
     if !node.roles().is_controller {
         // A broker that finds no metadata refuses to start, since they may be in that directory.
@@ -123,6 +125,7 @@ pub(super) fn directory_away(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     wait(duration_ms(rng));
     stop_or_kill(&node, rng);
     node.disk.attach(SECOND_LOG_DIR);
+    exposure.set_lacks_directory(node.plan.id, false);
     node.start();
     Some(())
 }

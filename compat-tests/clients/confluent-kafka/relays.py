@@ -235,7 +235,7 @@ def counting() -> None:
 def recovering() -> None:
     """Correct: like `counting`, but takes long for a batch, and longer for a restart."""
     if Path(os.environ["TMPDIR"], "rows").exists():
-        time.sleep(13)
+        time.sleep(25)
     bookmarking(is_ahead=False)
 
 

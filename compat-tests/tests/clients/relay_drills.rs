@@ -1,5 +1,7 @@
 //! `highwater drill` on applications with confluent-kafka (`clients/confluent-kafka/relays.py`): a correct one passes
 //! every scenario, and every scenario finds the bug that it is meant for.
+//!
+//! The drills keep the default `--timeout`: beside the other tests, an application can take over 10 s to start.
 
 use std::fs;
 use std::process::Command;
@@ -13,6 +15,9 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::support::LIMIT;
+
+/// The default is for a drill that has the machine to itself.
+const JOBS: [&str; 2] = ["--jobs", "4"];
 
 fn python() -> String {
     let client = Client::ConfluentKafka.command().unwrap();
@@ -65,7 +70,7 @@ fn drill(relay: &str, options: &str, expected: &[(&str, &str)], exit_code: i32) 
             verdicts.push((scenario, *verdict));
         }
     }
-    let report = drill_with(relay, &[&options[..], &["--output", "out"]].concat());
+    let report = drill_with(relay, &[&options[..], &JOBS, &["--output", "out"]].concat());
     for (scenario, verdict) in verdicts {
         assert_eq!(
             row(&report, scenario)["verdict"],
@@ -87,7 +92,10 @@ fn row<'a>(report: &'a Value, scenario: &str) -> &'a Value {
 #[test]
 fn a_correct_application_of_confluent_kafka_meets_every_fault_and_passes() {
     let options = "--output out --expect exactly-once --ordered --topic in:2 --topic out:2";
-    let report = drill_with("exactly_once", &Vec::from_iter(options.split(' ')));
+    let report = drill_with(
+        "exactly_once",
+        &Vec::from_iter(options.split(' ').chain(JOBS)),
+    );
     let rows = report["scenarios"].as_array().unwrap();
     assert_eq!(rows.len(), 13, "{report:#}");
     assert!(
@@ -157,15 +165,8 @@ fn sigterm_reaches_confluent_kafka_behind_a_shell_and_lets_it_finish() {
 #[test]
 fn confluent_kafka_with_offsets_in_its_own_store_is_killed_after_a_fetch() {
     let check = r#"[ "$(wc -l <"$TMPDIR/rows")" -eq 24 ]"#;
-    let options = [
-        "--expect",
-        "exactly-once",
-        "--timeout",
-        "10",
-        "--check",
-        check,
-    ];
-    let options = [&options[..], &["--scenario", "sigkill"]].concat();
+    let options = "--expect exactly-once --scenario sigkill --check";
+    let options = Vec::from_iter(options.split(' ').chain([check]));
     for (relay, verdict) in [("bookmarking", "check_failed"), ("counting", "passed")] {
         let report = drill_with(relay, &options);
         assert_eq!(row(&report, "sigkill")["verdict"], verdict, "{report:#}");
@@ -174,7 +175,7 @@ fn confluent_kafka_with_offsets_in_its_own_store_is_killed_after_a_fetch() {
 
 #[test]
 fn slow_restarts_of_confluent_kafka_do_not_add_up_to_a_time_out() {
-    let options = "--expect exactly-once --timeout 20 --scenario sigkill --check";
+    let options = "--expect exactly-once --scenario sigkill --check";
     let mut options = Vec::from_iter(options.split(' '));
     options.push(r#"[ "$(wc -l <"$TMPDIR/rows")" -eq 24 ]"#);
     let report = drill_with("recovering", &options);
@@ -199,7 +200,7 @@ fn confluent_kafka_without_idempotence_doubles_and_reorders() {
 fn a_time_out_of_confluent_kafka_is_stuck_and_breaks_no_promise() {
     let report = drill(
         "hanging",
-        "--expect at-least-once --timeout 10",
+        "--expect at-least-once",
         &[("final-error", "stuck")],
         2,
     );
@@ -216,12 +217,7 @@ fn confluent_kafka_without_commits_loses_what_a_restart_does_not_read() {
         ("final-error", "lost"),
         ("refused-commit", "fault_not_reached"),
     ];
-    drill(
-        "uncommitted",
-        "--expect at-least-once --timeout 10",
-        &expected,
-        1,
-    );
+    drill("uncommitted", "--expect at-least-once", &expected, 1);
 }
 
 #[test]
@@ -322,7 +318,8 @@ mod without_confluent_kafka {
 
     #[test]
     fn an_application_that_never_reads_cannot_be_judged() {
-        let (mut command, _folder) = command(&OPTIONS);
+        let check = ["--check", "echo before the start; false"];
+        let (mut command, _folder) = command(&[&OPTIONS[..], &check].concat());
         command.args([
             "sh",
             "-c",
@@ -339,6 +336,20 @@ mod without_confluent_kafka {
             "{row}"
         );
         assert_eq!(row["failure"]["application_output"][0], "same");
+        assert_eq!(row["failure"]["check_output"], json!([]));
+    }
+
+    #[test]
+    fn a_start_that_outlasts_the_time_out_names_that_option() {
+        let (mut command, _folder) = command(&[&OPTIONS[..], &["--timeout", "1"]].concat());
+        command.args(["sleep", "1000"]);
+        let report = report(command);
+        assert_eq!(report["exit_code"], 2);
+        let detail = row(&report, "no-fault")["detail"].as_str().unwrap();
+        assert!(
+            detail.contains("ran for 1 s") && detail.contains("raise --timeout"),
+            "{detail}"
+        );
     }
 
     #[test]

@@ -196,7 +196,7 @@ impl<'a> Run<'a> {
             return Ok(());
         }
         self.application.start()?;
-        self.phase = Phase::Running;
+        (self.phase, self.check) = (Phase::Running, None);
         // A job that finds its topic empty may exit without a fetch.
         let has_looked = |run: &Self| {
             let has_succeeded = run.application.exits.iter().any(|it| it.success());
@@ -208,14 +208,15 @@ impl<'a> Run<'a> {
         self.wait_at_most(patience, |run| is_reading(run) || is_hopeless(run))
             .await?;
         if !is_reading(self) {
-            let why = if is_hopeless(self) {
-                format!("exited {FAILED_STARTS} times")
+            let (why, if_slow) = if is_hopeless(self) {
+                (format!("exited {FAILED_STARTS} times"), "")
             } else {
-                format!("ran for {}", duration(patience.as_millis() as u64))
+                let why = format!("ran for {}", duration(patience.as_millis() as u64));
+                (why, "; raise --timeout if it only starts slowly")
             };
             return Err(Halt::Stuck(format!(
                 "the application {why} without reading the input; it must connect to KAFKA_BOOTSTRAP_SERVERS, \
-                 {{bootstrap}} or --port, and read the topic of --input"
+                 {{bootstrap}} or --port, and read the topic of --input{if_slow}"
             )));
         }
         self.pace.timing.startup = self.pace.timing.startup.max(self.clock.now());

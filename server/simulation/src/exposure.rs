@@ -6,6 +6,7 @@
 //! what DeleteRecords has asked for.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
 use highwater_replication::runtime::partition::Partition;
@@ -34,8 +35,8 @@ struct Node {
     healed_ms: Option<u64>,
     /// Whether its disk has ever been full, or nearly.
     has_lacked_space: bool,
-    /// Whether one of its log directories is away now.
-    lacks_directory: bool,
+    /// What is in the log directory that it runs without.
+    away: Vec<PathBuf>,
     /// The registration that it had when its last run ended.
     ended_epoch: Option<BrokerEpoch>,
     /// How many faults keep it from reporting its logs now, and when one last did.
@@ -157,12 +158,15 @@ impl Exposure {
         self.node(node, |node| node.has_lacked_space)
     }
 
-    pub(crate) fn set_lacks_directory(&self, node: i32, lacks_directory: bool) {
-        self.node(node, |node| node.lacks_directory = lacks_directory);
+    pub(crate) fn set_away(&self, node: i32, folders: Vec<PathBuf>) {
+        self.node(node, |node| node.away = folders);
     }
 
-    pub(crate) fn lacks_directory(&self, node: i32) -> bool {
-        self.node(node, |node| node.lacks_directory)
+    pub(crate) fn is_log_away(&self, node: i32, name: &TopicPartition) -> bool {
+        let folder = name.to_string();
+        self.node(node, |node| {
+            node.away.iter().any(|it| it.ends_with(&folder))
+        })
     }
 
     /// The worst that has happened to the node's data since the cluster was last whole.
@@ -359,6 +363,14 @@ mod tests {
         exposure.on_given_up(topic, &TopicPartition::new("t", 0), 0);
         let logs = exposure.abandoned_logs(topic, 0);
         assert_eq!((logs.end_offset, logs.has_gap), (30, true));
+    }
+
+    #[test]
+    fn only_the_logs_of_a_missing_directory_are_away() {
+        let exposure = Exposure::default();
+        exposure.set_away(1, vec!["data1/at-0".into()]);
+        let is_away = |node, topic| exposure.is_log_away(node, &TopicPartition::new(topic, 0));
+        assert!(is_away(1, "at") && !is_away(1, "t") && !is_away(2, "at"));
     }
 
     #[test]

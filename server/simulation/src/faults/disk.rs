@@ -115,8 +115,9 @@ pub(super) fn directory_away(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     );
     stop_or_kill(&node, rng);
     let exposure = &stage.cluster.exposure;
+    let folders = sorted_entries(&node.disk.root().join(SECOND_LOG_DIR));
+    exposure.set_away(node.plan.id, folders);
     node.disk.detach(SECOND_LOG_DIR);
-    exposure.set_lacks_directory(node.plan.id, true);
     node.start();
     if !node.roles().is_controller {
         // A broker that finds no metadata refuses to start, since they may be in that directory.
@@ -125,7 +126,7 @@ pub(super) fn directory_away(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     wait(duration_ms(rng));
     stop_or_kill(&node, rng);
     node.disk.attach(SECOND_LOG_DIR);
-    exposure.set_lacks_directory(node.plan.id, false);
+    exposure.set_away(node.plan.id, Vec::new());
     node.start();
     Some(())
 }

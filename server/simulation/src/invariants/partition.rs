@@ -234,8 +234,8 @@ impl PartitionHistory {
         if self.committed.leader_epoch > epoch && copies.has_given_up_after(epoch) {
             let is_damaged = sample.had_hole || copies.has_elected_damaged_after(epoch);
             self.tables.on_loss(&sample, is_damaged);
-            let is_old_log_away =
-                sample.status.recovered_end_offset == 0 && self.exposure.lacks_directory(node);
+            let is_old_log_away = sample.status.recovered_end_offset == 0
+                && self.exposure.is_log_away(node, &self.name);
             // A full disk may have taken the place of its outdated log.
             if let Some(&(since_ms, held_below)) = self.last_in_sync.get(&node)
                 && !(is_damaged || is_old_log_away || self.exposure.has_lacked_space(node))

@@ -108,7 +108,7 @@ def forgetful() -> None:
 
 
 def buffering(flushes_on_revoke: bool = False, handover: float = 0) -> None:
-    """Sends its buffer 2 s after the first record. In a rebalance and at its shutdown, commits and drops it."""
+    """Sends its buffer 5 s after the first record. In a rebalance and at its shutdown, commits and drops it."""
     buffer: list[Message] = []
 
     def finish(sends: bool) -> None:
@@ -125,7 +125,7 @@ def buffering(flushes_on_revoke: bool = False, handover: float = 0) -> None:
         if (message := consumer.poll(0.05)) is not None and not message.error():
             if not buffer and stopping.wait(handover):
                 break
-            due = due if buffer else time.monotonic() + 2
+            due = due if buffer else time.monotonic() + 5
             buffer.append(message)
         elif time.monotonic() > due:
             finish(True)
@@ -210,8 +210,8 @@ def storing() -> None:
         consumer.commit(asynchronous=False)
 
 
-def bookmarking(is_ahead: bool = True, pause: float = 2) -> None:
-    """Has no group. Notes its offset in a file, and appends the rows to another one 2 s later."""
+def bookmarking(is_ahead: bool = True, pause: float = 5) -> None:
+    """Has no group. Notes its offset in a file, and appends the rows to another one 5 s later."""
     rows, bookmark = Path(os.environ["TMPDIR"], "rows"), Path(os.environ["TMPDIR"], "bookmark")
     rows.touch()
     bookmark.touch()
@@ -236,7 +236,7 @@ def recovering() -> None:
     """Correct: like `counting`, but takes long for a batch, and longer for a restart."""
     if Path(os.environ["TMPDIR"], "rows").exists():
         time.sleep(25)
-    bookmarking(is_ahead=False)
+    bookmarking(is_ahead=False, pause=2)
 
 
 globals()[sys.argv[1]]()

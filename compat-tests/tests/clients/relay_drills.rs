@@ -132,6 +132,10 @@ fn dropping_a_queue_in_a_rebalance_of_confluent_kafka_loses_records() {
 fn a_buffer_of_confluent_kafka_must_be_sent_before_its_partitions_are_given_up() {
     let expected = [("rebalance sigterm", "lost")];
     drill("buffering", "--expect at-least-once", &expected, 1);
+}
+
+#[test]
+fn a_buffer_that_confluent_kafka_sends_in_time_passes() {
     drill(
         "flushing",
         "--expect at-least-once",

@@ -6,7 +6,6 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use rustix::process::Signal;
 use tempfile::TempDir;
-use tokio::time::sleep;
 
 use crate::cluster::Addresses;
 use crate::pace::Clock;
@@ -14,8 +13,9 @@ use crate::process::{Process, Tail};
 
 /// The time between SIGTERM and SIGKILL, as in `docker stop`.
 pub(crate) const SHUTDOWN: Duration = Duration::from_secs(10);
-/// How long the last lines of a command that has exited may take to arrive.
-const LAST_WORDS: Duration = Duration::from_millis(20);
+/// How long the last lines of a command that has exited may take to arrive. A process that cannot be killed may keep
+/// the pipe open.
+const LAST_WORDS: Duration = Duration::from_secs(3);
 
 pub(crate) struct Application {
     /// `None` between an exit and the next start. Declared first, so that it ends before its folder is removed.
@@ -113,7 +113,10 @@ impl Application {
         while clock.now() < limit {
             clock.tick().await;
             if let Some(status) = process.status()? {
-                sleep(LAST_WORDS).await;
+                let deadline = clock.now() + LAST_WORDS;
+                while !process.is_read() && clock.now() < deadline {
+                    clock.tick().await;
+                }
                 return Ok(Finished {
                     is_success: status.success(),
                     output: tail.lines(),

@@ -115,6 +115,12 @@ impl Pace {
         (self.timing.gap + SECOND).clamp(CLIENT_INTERVAL, STREAMS_INTERVAL)
     }
 
+    /// How long the application may take to write what it has been fed. It is well below a client's request timeout,
+    /// because an earlier write may be held meanwhile.
+    pub(crate) fn time_to_write(&self) -> Duration {
+        CLIENT_INTERVAL.min(SECOND + 3 * self.timing.output_gap)
+    }
+
     /// Whether the application is ready for more input. Being wrong only moves the fault, so this does not wait for
     /// several rounds of a commit timer.
     pub(crate) fn is_ready(&self, now: Standing) -> bool {
@@ -222,6 +228,12 @@ mod tests {
             ..pace(0)
         };
         assert!(!patient.is_scenario_over(after(59, true), AtLeastOnce, false));
+    }
+
+    #[test]
+    fn a_slow_application_gets_longer_to_write_but_not_until_its_requests_time_out() {
+        let seconds = [0, 1, 30].map(|slowness| pace(slowness).time_to_write().as_secs());
+        assert_eq!(seconds, [1, 4, 6]);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
-use std::thread;
+use std::thread::{self, JoinHandle};
 
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
@@ -40,6 +40,7 @@ impl Tail {
 /// A command that runs under a [`guard`](crate::guard). Dropping it kills all its processes.
 pub(crate) struct Process {
     guard: Child,
+    reader: JoinHandle<()>,
 }
 
 impl Process {
@@ -53,7 +54,7 @@ impl Process {
     pub(crate) fn start(mut command: Command, tail: &Tail) -> io::Result<Self> {
         let (mut output, writer) = io::pipe()?;
         let tail = tail.clone();
-        thread::Builder::new().spawn(move || {
+        let reader = thread::Builder::new().spawn(move || {
             let mut buffer = [0; 4096];
             while let Ok(count @ 1..) = output.read(&mut buffer) {
                 tail.add(&buffer[..count]);
@@ -61,7 +62,12 @@ impl Process {
         })?;
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let guard = command.stderr(writer).spawn()?;
-        Ok(Self { guard })
+        Ok(Self { guard, reader })
+    }
+
+    /// Whether the tail has all of the output.
+    pub(crate) fn is_read(&self) -> bool {
+        self.reader.is_finished()
     }
 
     /// How the command has ended, once all its processes have. Fails if it could not be started.

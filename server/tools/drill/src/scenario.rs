@@ -1,7 +1,5 @@
 //! The scenarios. Each is one fault, in the steps that `steps` performs, with the usual reason for failing it.
 
-use std::time::Duration;
-
 use crate::verdict::{Allowance, Verdict};
 
 /// The request that a fault waits for.
@@ -40,7 +38,8 @@ pub(crate) enum Step {
     Deliver(&'static Step),
     /// Holds a heartbeat, whose response can then tell the consumer of a fault without delay.
     HoldHeartbeat,
-    Wait(Duration),
+    /// Gives the application the chance to send further writes behind a held one.
+    AllowWrites,
     /// Gives the application the chance to commit although its write is held.
     AllowCommit,
     Release,
@@ -179,9 +178,6 @@ pub(crate) static NO_FAULT: Scenario = Scenario {
     if_doubled: REPLAYED,
 };
 
-/// Time for the application to send further writes behind a held one.
-const PIPELINING: Duration = Duration::from_secs(1);
-
 pub(crate) static SCENARIOS: [Scenario; 13] = {
     use Fault::{HoldAll, HoldOne, LoseResponse, Refuse};
     use Step::*;
@@ -201,7 +197,7 @@ pub(crate) static SCENARIOS: [Scenario; 13] = {
                 WarmUp,
                 Strike(Write, HoldOne),
                 Feed,
-                Wait(PIPELINING),
+                AllowWrites,
                 Fail("NOT_ENOUGH_REPLICAS"),
             ],
             if_lost: NO_RETRY,
@@ -271,13 +267,7 @@ pub(crate) static SCENARIOS: [Scenario; 13] = {
         Scenario {
             name: "sigterm",
             fault: "The application is told to shut down with work in hand.",
-            steps: &[
-                WarmUp,
-                Strike(Work, HoldAll),
-                Feed,
-                Wait(PIPELINING),
-                Terminate,
-            ],
+            steps: &[WarmUp, Strike(Work, HoldAll), Feed, AllowWrites, Terminate],
             if_lost: HASTY_SHUTDOWN,
             if_doubled: REPLAYED,
         },

@@ -121,7 +121,10 @@ impl Performer<'_, '_> {
             Step::Feed => run.feed(1).await,
             Step::Deliver(fault) => self.deliver(*fault).await,
             Step::HoldHeartbeat => self.hold_heartbeat().await,
-            Step::Wait(time) => run.wait_at_most(time, |_| false).await.map(drop),
+            Step::AllowWrites => {
+                let time = run.pace.time_to_write();
+                run.wait_at_most(time, |_| false).await.map(drop)
+            }
             Step::AllowCommit => {
                 let is_over = |run: &Run<'_>| run.seen.is_committed || !run.is_holding;
                 // Without an output topic, the held request is the commit itself.

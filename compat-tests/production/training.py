@@ -84,7 +84,8 @@ class Librdkafka:
             producer.begin_transaction()
             write(producer, [("ledger", str(number), order(number))] * 10)
             (producer.commit_transaction if number % 10 else producer.abort_transaction)(PATIENCE_S)
-        assert len(read(self.client, "ledger")) == 9 * count
+        # A commit returns before its markers are written.
+        until("the committed records are read", lambda: len(read(self.client, "ledger")) == 9 * count)
 
     def train(self) -> None:
         pipelined = ONE_RECORD_A_REQUEST | {"max.in.flight": 8}
@@ -225,11 +226,18 @@ def train(binary: Path, java: Java, folder: Path, count: int, protocol: str) -> 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("binary", type=Path)
-    binary = parser.parse_args().binary.resolve()
+    choice = parser.add_mutually_exclusive_group(required=True)
+    choice.add_argument("binary", type=Path, nargs="?")
+    choice.add_argument("--check", action="store_true", help="only fetch and try the programs that the loads need")
+    arguments = parser.parse_args()
     began = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="highwater-training-") as folder:
         java = Java(Path(folder))
+        if arguments.check:
+            make_certificate(Path(folder), "IP:127.0.0.1")
+            run(*java.command, "--dry-run", "org.apache.kafka.tools.ProducerPerformance")
+            return
+        binary = arguments.binary.resolve()
         for count, protocol in [(1, "PLAINTEXT"), (3, "PLAINTEXT"), (3, "SSL")]:
             train(binary, java, Path(folder, f"{protocol}-{count}"), count, protocol)
     step(f"trained in {time.monotonic() - began:.0f} s")

@@ -89,7 +89,7 @@ def test_each_method_sends_all_its_arguments_to_its_operation(cluster, openapi, 
 )
 def test_the_results_have_the_fields_of_the_schemas(openapi, name):
     fields = [field.name for field in dataclasses.fields(getattr(highwater, name))]
-    assert fields == list(openapi["components"]["schemas"][name]["properties"])
+    assert fields == list(openapi["components"]["schemas"][name.removeprefix("Decoded")]["properties"])
 
 
 def test_a_wrong_call_gets_400_with_its_field(cluster):

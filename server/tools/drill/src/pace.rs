@@ -115,10 +115,10 @@ impl Pace {
         (self.timing.gap + SECOND).clamp(CLIENT_INTERVAL, STREAMS_INTERVAL)
     }
 
-    /// How long the application may take to write what it has been fed. It is well below a client's request timeout,
-    /// because an earlier write may be held meanwhile.
+    /// How long the application may take to write what it has been fed. An earlier write is held meanwhile, and some
+    /// clients give up on it after 10 s.
     pub(crate) fn time_to_write(&self) -> Duration {
-        CLIENT_INTERVAL.min(SECOND + 3 * self.timing.output_gap)
+        SECOND + 3 * self.timing.output_gap.min(SECOND)
     }
 
     /// Whether the application is ready for more input. Being wrong only moves the fault, so this does not wait for
@@ -233,7 +233,7 @@ mod tests {
     #[test]
     fn a_slow_application_gets_longer_to_write_but_not_until_its_requests_time_out() {
         let seconds = [0, 1, 30].map(|slowness| pace(slowness).time_to_write().as_secs());
-        assert_eq!(seconds, [1, 4, 6]);
+        assert_eq!(seconds, [1, 4, 4]);
     }
 
     #[test]

@@ -60,34 +60,67 @@ fn assert_has(text: &str, claims: &[String]) {
 fn memory() -> String {
     let table = Section::of(BENCHMARKS, "Startup and size");
     let [ours, kafka] = [HIGHWATER, KAFKA].map(|column| table.value("`ready-empty`", 0, column));
-    format!("takes {ours:.0} MiB, and Kafka {kafka:.0} MiB")
+    format!("takes {ours:.1} MiB, and Kafka {kafka:.0} MiB")
 }
 
 fn perf_tool() -> [String; 2] {
     let table = Section::of(BENCHMARKS, "Real clients");
     let ratios =
         |row| ["`perf-uncompressed`", "`perf-lz4`"].map(|name| table.value(name, row, RATIO));
-    let ([plain, lz4], [plain_cpu, lz4_cpu]) = (ratios(0), ratios(1));
+    let ([plain, lz4], [plain_cpu, lz4_cpu]) = (ratios(0), ratios(2));
     [
         format!("{:.2} to {:.2} times", plain.min(lz4), plain.max(lz4)),
         format!("{:.0} % less CPU", 100.0 * (1.0 - plain_cpu.max(lz4_cpu))),
     ]
 }
 
-fn saturated_broker() -> [String; 5] {
+fn slowest_clients() -> String {
+    let table = Section::of(BENCHMARKS, "Real clients");
+    let names = [
+        "`perf-uncompressed`",
+        "`perf-lz4`",
+        "`kcat-uncompressed`",
+        "`kcat-lz4`",
+    ];
+    let [produced, consumed] = [0, 1].map(|row| {
+        let ratios = names.map(|name| table.value(name, row, RATIO));
+        ratios.into_iter().fold(f64::INFINITY, f64::min)
+    });
+    format!("produce at {produced:.2} times and consume at {consumed:.2} times")
+}
+
+fn release_build() -> String {
+    const RELEASE: usize = 2;
+    const TRAINED: usize = 4;
+    let table = Section::of(BENCHMARKS, "Build");
+    let names = [
+        "`perf-uncompressed`",
+        "`slow-producers`",
+        "`cluster-produce-1k`",
+    ];
+    let ratios = names.map(|it| table.value(it, 0, RELEASE) / table.value(it, 0, TRAINED));
+    let mut percents = ratios.map(|ratio| 100.0 * (ratio - 1.0));
+    percents.sort_by(f64::total_cmp);
+    let [least, _, most] = percents;
+    format!("{least:.0} to {most:.0} % more CPU time")
+}
+
+fn saturated_broker() -> [String; 4] {
     let table = Section::of(BENCHMARKS, "One broker");
     let [small, small_p999] = [0, 1].map(|row| table.value("`produce-1k`", row, RATIO));
     let [large, large_p999] = [0, 1].map(|row| table.value("`produce-64k-sustained`", row, RATIO));
     let cluster_p999 =
         Section::of(BENCHMARKS, "Three brokers").value("`cluster-produce-64k`", 1, RATIO);
     let worst_p999 = small_p999.max(large_p999).max(cluster_p999);
-    let [from_disk, from_disk_p99] = [0, 1].map(|row| table.value("`fetch-6-disk`", row, RATIO));
+    let [from_disk_p99, from_disk_cpu] =
+        [1, 3].map(|row| table.value("`fetch-6-disk`", row, RATIO));
     [
         format!("{small:.0} times as many small produce requests"),
         format!("produce requests is up to {worst_p999:.1} times"),
         format!("{large:.1} times the sustained throughput"),
-        format!("from disk reaches {from_disk:.1} times"),
-        format!("with {from_disk_p99:.1} times"),
+        format!(
+            "from disk has {from_disk_p99:.1} times Kafka's p99 latency, and takes {from_disk_cpu:.1} times"
+        ),
     ]
 }
 
@@ -116,6 +149,7 @@ fn delete_records() -> String {
 #[test]
 fn the_readme_has_only_performance_figures_that_were_measured() {
     let mut claims = vec![memory(), failover(), commit_latency(), delete_records()];
+    claims.extend([slowest_clients(), release_build()]);
     claims.extend(perf_tool());
     claims.extend(saturated_broker());
     let Section(mut text) = Section::of("README.md", "Performance");

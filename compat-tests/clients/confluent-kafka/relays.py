@@ -234,9 +234,11 @@ def counting() -> None:
 
 def recovering() -> None:
     """Correct: like `counting`, but takes long for a batch, and longer for a restart."""
-    if Path(os.environ["TMPDIR"], "rows").exists():
+    is_restart = Path(os.environ["TMPDIR"], "rows").exists()
+    if is_restart:
         time.sleep(25)
-    bookmarking(is_ahead=False, pause=2)
+    # The drill's time-out grows with the first start's pause. The later pauses outlast all four of its strikes.
+    bookmarking(is_ahead=False, pause=4 if is_restart else 1)
 
 
 globals()[sys.argv[1]]()

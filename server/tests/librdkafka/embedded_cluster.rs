@@ -13,6 +13,8 @@ use kafka_protocol::messages::InitProducerIdRequest;
 use super::*;
 
 fn cluster(topics: &str) -> EmbeddedCluster {
+    // The first use compiles the client, which takes longer than the cluster waits for its requests.
+    CLIENT.command().unwrap();
     EmbeddedCluster::start_with(3, &[("create.topics", topics)]).unwrap()
 }
 
@@ -339,9 +341,6 @@ fn no_call_waits_for_what_another_fault_prevents() {
 #[test]
 fn a_delayed_request_goes_on_when_its_fault_is_cleared() {
     let cluster = cluster("t");
-    // The first use of the client builds it, which takes longer than a call waits.
-    assert_eq!(write(&cluster, "t"), 0);
-    cluster.clear_requests();
     let hour = Duration::from_secs(3600);
     cluster
         .delay_requests(Requests::of("Produce"), hour, When::Before)
@@ -350,7 +349,7 @@ fn a_delayed_request_goes_on_when_its_fault_is_cleared() {
         let written = scope.spawn(|| write(&cluster, "t"));
         cluster.wait_for_request_faults().unwrap();
         cluster.clear_request_faults();
-        assert_eq!(written.join().unwrap(), 1);
+        assert_eq!(written.join().unwrap(), 0);
     });
     let produces = cluster
         .requests()

@@ -17,10 +17,11 @@ fn members() -> Vec<String> {
         .collect()
 }
 
-/// The folder of the architecture's picture that holds a crate, or `None` if the crate is only for tests.
+/// The folder of the architecture's picture that holds a crate, or `None` if the binary does not contain it.
 fn folder_of(member: &str) -> Option<String> {
     match member.split('/').collect::<Vec<_>>()[..] {
-        [] | ["compat-tests"] | ["server", "test-crates" | "simulation", ..] => None,
+        [] | ["compat-tests"] => None,
+        ["server", "earlier-names" | "test-crates" | "simulation", ..] => None,
         ["server"] => Some("server/src".to_owned()),
         ["server", folder, ..] => Some(format!("server/{folder}")),
         [folder, ..] => Some(folder.to_owned()),

@@ -237,7 +237,8 @@ def recovering() -> None:
     is_restart = Path(os.environ["TMPDIR"], "rows").exists()
     if is_restart:
         time.sleep(25)
-    # The drill's time-out grows with the first start's pause. The later pauses outlast all four of its strikes.
+    # The first start is quick, which keeps the drill's time-out short. The restarts pause for so long that the drill
+    # kills them again, and together they exceed that time-out.
     bookmarking(is_ahead=False, pause=4 if is_restart else 1)
 
 

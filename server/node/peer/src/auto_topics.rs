@@ -37,6 +37,13 @@ const REFUSAL_REST: Duration = Duration::from_secs(150);
 /// While this many topics are being made, no more are begun that come with their own description.
 const MAX_IN_FLIGHT: usize = 10_000;
 
+/// How many topics that come with their own description are held back after a failure.
+const MAX_FAILURES: usize = 10_000;
+
+/// How many refusals are kept, which is as many problems as a diagnosis has. Any client can cause them, and no budget
+/// counts their memory.
+const MAX_REFUSALS: usize = 1024;
+
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AutoTopicError {
     /// The controller did not answer.
@@ -55,9 +62,9 @@ pub struct AutoTopicCreation {
     cluster: Option<ClusterSize>,
     metadata: Option<Arc<MetadataPublisher>>,
     in_flight: Arc<Mutex<HashMap<String, InFlight>>>,
-    failures: Arc<Mutex<Failures>>,
+    failures: Arc<Mutex<Failures<MAX_FAILURES>>>,
     /// Of all creations, for a diagnosis. They hold nothing back.
-    refusals: Arc<Mutex<Failures>>,
+    refusals: Arc<Mutex<Failures<MAX_REFUSALS>>>,
 }
 
 type Results = Result<Vec<CreatableTopicResult>, ChannelError>;

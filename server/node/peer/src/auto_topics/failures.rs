@@ -6,14 +6,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Beyond this many, the failures that would be forgotten first go at once.
-const MAX_TOPICS: usize = 10_000;
 /// A reason may repeat the value of a setting.
 const MAX_REASON_CHARS: usize = 400;
 
-/// The last failure of each topic.
+/// The last failure of each topic. Beyond `MAX_TOPICS`, the failures that would be forgotten first go at once.
 #[derive(Debug, Default)]
-pub(super) struct Failures {
+pub(super) struct Failures<const MAX_TOPICS: usize> {
     by_name: BTreeMap<Arc<str>, Failure>,
     by_end: BTreeSet<(Instant, Arc<str>)>,
 }
@@ -25,7 +23,7 @@ struct Failure {
     ends_at: Instant,
 }
 
-impl Failures {
+impl<const MAX_TOPICS: usize> Failures<MAX_TOPICS> {
     /// Notes how a creation ended. A failure holds the next try back for `rest`, and is told for twice as long, so
     /// that it is still told while that try runs.
     pub(super) fn note(&mut self, name: &str, reason: Option<&str>, now: Instant, rest: Duration) {
@@ -64,11 +62,12 @@ impl Failures {
 mod tests {
     use super::*;
 
+    const MAX_TOPICS: usize = 100;
     const REST: Duration = Duration::from_secs(5);
 
     #[test]
     fn a_failure_is_told_beyond_the_next_try_until_that_succeeds() {
-        let (mut failures, start) = (Failures::default(), Instant::now());
+        let (mut failures, start) = (Failures::<MAX_TOPICS>::default(), Instant::now());
         failures.note("a", Some("no"), start, REST);
         let after = |rests: u32| {
             let now = start + rests * REST;
@@ -83,7 +82,7 @@ mod tests {
 
     #[test]
     fn memory_is_bounded_and_given_back() {
-        let (mut failures, start) = (Failures::default(), Instant::now());
+        let (mut failures, start) = (Failures::<MAX_TOPICS>::default(), Instant::now());
         for name in 0..MAX_TOPICS + 5 {
             failures.note(&name.to_string(), Some("no"), start, REST);
         }

@@ -29,6 +29,7 @@ mod metrics;
 mod mixed;
 mod other_systems;
 mod producers;
+mod reassignments;
 mod rebalance;
 mod refusals;
 mod registration;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use compat_tests::broker::BrokerKind;
-use compat_tests::cluster::{Cluster, ClusterOptions, Shape};
+use compat_tests::cluster::{Cluster, ClusterOptions, HandMadeBroker, Shape};
 use compat_tests::each_broker::turn;
 use compat_tests::own_tools;
 use compat_tests::process::eventually;
@@ -16,7 +16,7 @@ use kafka_protocol::messages::{
     AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest,
 };
 
-use super::support::{LONG, epochs_of_batches, one, produce, produce_all};
+use super::support::{LONG, epochs_of_batches, one, produce, produce_all, reassign};
 
 /// Broker of Apache Kafka.
 const APACHE: i32 = 1;
@@ -92,6 +92,29 @@ fn a_broker_of_highwater_is_in_the_isr_of_a_leader_of_apache_kafka() {
     let status = cluster.stop(HIGHWATER).unwrap();
     assert!(status.success(), "{status}");
     cluster.wait_for_leader_and_isr(topic, 0, APACHE, &[APACHE]);
+}
+
+#[test]
+fn a_leader_of_highwater_commits_nothing_without_an_added_replica_that_apache_kafka_may_elect() {
+    let _turn = turn(BrokerKind::ApacheKafka);
+    let mut cluster = Cluster::start(BrokerKind::ApacheKafka, &mixed())
+        .unwrap_or_else(|error| panic!("{error:#}"));
+    let topic = "growing";
+    cluster.create_topic(topic, &[&[HIGHWATER]], &[("min.insync.replicas", "2")]);
+    let copying = HandMadeBroker::running(&cluster, 101);
+    reassign(&cluster, topic, &[HIGHWATER, copying.id()]);
+    cluster.wait_for_partition(topic, 0, "it grows", |view| view.replicas.len() == 2);
+    let mut leader = cluster.connect(HIGHWATER).unwrap();
+    assert_eq!(produce_all(&mut leader, topic, "alone"), 0);
+
+    let topic = "eligible";
+    cluster.create_topic(topic, &[&[HIGHWATER]], &[("min.insync.replicas", "2")]);
+    reassign(&cluster, topic, &[HIGHWATER, APACHE, copying.id()]);
+    cluster.wait_for_leader_and_isr(topic, 0, HIGHWATER, &[APACHE, HIGHWATER]);
+    cluster.stop(APACHE).unwrap();
+    cluster.wait_for_leader_and_isr(topic, 0, HIGHWATER, &[HIGHWATER]);
+    let reply = produce(&mut leader, topic, -1, LONG, one("refused"));
+    assert_eq!(reply.error_code, code::NOT_ENOUGH_REPLICAS);
 }
 
 /// A quota, a password for SCRAM and an access control entry, in a cluster that checks such entries.

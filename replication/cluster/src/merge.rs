@@ -51,6 +51,22 @@ impl PartitionImage {
     pub fn is_reassigning(&self) -> bool {
         !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
     }
+
+    /// The replicas that the leader leaves out when it caps `min.insync.replicas` by the number of
+    /// replicas: those that are being added, so that a reassignment does not stop writes.
+    ///
+    /// There are none while the partition has eligible leader replicas. Controllers of Apache Kafka
+    /// and of earlier releases count every replica, and list those in the belief that nothing is
+    /// committed. An empty list is safe to act on however stale it is: a replica becomes eligible
+    /// only by leaving the ISR, and the leader waits for it until it sees that same change.
+    #[doc(hidden)]
+    pub fn uncounted_replicas(&self) -> &[BrokerId] {
+        if self.eligible_leader_replicas.is_empty() {
+            &self.adding_replicas
+        } else {
+            &[]
+        }
+    }
 }
 
 pub(super) fn broker_ids(ids: &[i32]) -> Vec<BrokerId> {

@@ -54,6 +54,7 @@ fn may_be_committed(
     let last_led = partition.leader_epoch.0 - 1;
     let mut epochs = others().filter_map(|(_, log)| log.epoch());
     let replicas = &partition.replicas;
+    let min_isr = rules.min_isr_without(replicas, &partition.adding_replicas);
     epochs.all(|epoch| epoch.0 < last_led)
-        && rules.potential_isr(replicas) >= others().count() + rules.effective_min_isr(replicas)
+        && rules.potential_isr(replicas) >= others().count() + min_isr
 }

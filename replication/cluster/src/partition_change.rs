@@ -35,6 +35,8 @@
 //! Broker 3 misses what was committed after it left, and broker 1 may have lost its page cache.
 //! Only broker 2 is certain to have everything, so the partition waits for it.
 
+mod completion;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -238,61 +240,6 @@ impl<'a> PartitionChangeBuilder<'a> {
         (record != unchanged).then_some(record)
     }
 
-    /// Completes a reassignment, by dropping the replicas that it removes, once all that stay are
-    /// in sync. A cancelled one completes once [enough](Self::have_enough_copies) of them are.
-    /// Observers are never in sync, and are not waited for.
-    fn complete_reassignment(&mut self) {
-        if self.target_removing.is_empty() && self.target_adding.is_empty() {
-            return;
-        }
-        let stays = |id: &&BrokerId| !self.target_removing.contains(id);
-        // A replica that is about to be elected uncleanly stays until the others have copied it.
-        if self
-            .begins_anew
-            .or(self.unclean_leader)
-            .is_some_and(|leader| !stays(&&leader))
-        {
-            return;
-        }
-        let isr: Vec<BrokerId> = self.target_isr.iter().filter(stays).copied().collect();
-        let replicas: Vec<BrokerId> = self.target_replicas.iter().filter(stays).copied().collect();
-        let in_sync = |id: &BrokerId| isr.contains(id) || self.rules.is_observer(*id);
-        let is_complete = if is_cancelled(&self.target_adding, &self.target_removing) {
-            self.have_enough_copies(&replicas)
-        } else {
-            !isr.is_empty() && replicas.iter().all(in_sync)
-        };
-        if !is_complete {
-            return;
-        }
-        self.target_isr = isr;
-        self.target_replicas = replicas;
-        self.target_removing.clear();
-        self.target_adding.clear();
-    }
-
-    /// Whether at least `min.insync.replicas` of the `staying` replicas have every committed
-    /// record, so that the others can be removed.
-    ///
-    /// An eligible leader replica has those records too, but it is usually down, and its disk may
-    /// be the reason. So it counts only if none of the replicas to be removed is in sync or
-    /// eligible.
-    fn have_enough_copies(&self, staying: &[BrokerId]) -> bool {
-        let is_in_sync = |id: &BrokerId| self.target_isr.contains(id);
-        let is_eligible = |id: &BrokerId| {
-            (self.target_elr.contains(id) || self.partition.isr.contains(id))
-                && self.unclean_shutdown != Some(*id)
-        };
-        let mut going = self.target_removing.iter();
-        let counts_eligible =
-            self.rules.is_elr_enabled && !going.any(|id| is_in_sync(id) || is_eligible(id));
-        let copies = staying.iter().filter(|id| {
-            is_in_sync(id)
-                || (counts_eligible && is_eligible(id) && self.has_online_directory(**id))
-        });
-        copies.count() >= self.rules.effective_min_isr(staying).max(1)
-    }
-
     /// Computes the new eligible leader replicas. While the new ISR is below `min.insync.replicas`,
     /// they are the previous ones plus the replicas that leave the ISR, without a broker that has
     /// crashed. Otherwise there are none.
@@ -300,7 +247,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         if !self.rules.is_elr_enabled {
             return;
         }
-        if self.target_isr.len() >= self.rules.effective_min_isr(&self.target_replicas) {
+        let (replicas, adding) = (&self.target_replicas, &self.target_adding);
+        if self.target_isr.len() >= self.rules.min_isr_without(replicas, adding) {
             self.target_elr.clear();
             return;
         }

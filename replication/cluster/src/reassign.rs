@@ -6,8 +6,9 @@
 //!
 //! # Invariants
 //!
-//! - A reassignment drops no replica until every replica that stays, observers aside, is in the
-//!   ISR.
+//! - A reassignment drops no replica until every new one, observers aside, is in the ISR, and
+//!   those that stay in the ISR are enough to commit.
+//! - The effective `min.insync.replicas` changes only when a reassignment completes.
 //! - A cancellation is a reassignment that removes exactly what was being added. It drops those
 //!   replicas only when enough of the original ones have every committed record.
 //!
@@ -102,7 +103,7 @@ fn reassign(
             }
             let target: Vec<BrokerId> = target.iter().copied().map(BrokerId).collect();
             check_first_replica(&target, &rules.observers)?;
-            retarget(builder, partition, target)
+            retarget(builder, &rules, partition, target)
         }
     };
     Ok(builder.build().map(MetadataRecord::from))
@@ -112,6 +113,7 @@ fn reassign(
 /// by those to be removed.
 fn retarget<'a>(
     builder: PartitionChangeBuilder<'a>,
+    rules: &TopicRules,
     partition: &PartitionImage,
     target: Vec<BrokerId>,
 ) -> PartitionChangeBuilder<'a> {
@@ -120,11 +122,16 @@ fn retarget<'a>(
         ids.into_iter().filter(|id| !without.contains(id)).collect()
     };
     let removing = difference(&partition.replicas, &target);
+    // What an earlier reassignment was adding stays marked, even if this one removes it. Otherwise
+    // an unfinished copy would pass for an original replica.
     let mut adding = difference(&target, &partition.replicas);
-    // The replicas that an earlier reassignment was adding stay marked, so that it can still be
-    // cancelled, unless this one adds others or removes exactly those.
-    if adding.is_empty() && !is_cancelled(&partition.adding_replicas, &removing) {
-        adding.clone_from(&partition.adding_replicas);
+    adding.extend(&partition.adding_replicas);
+    adding.sort_unstable();
+    // Naming the original replicas waits for all of them, so it must not look like a cancellation,
+    // unless they are so few that a cancellation needs them all too.
+    if is_cancelled(&adding, &removing) && rules.potential_isr(&target) >= rules.min_insync_replicas
+    {
+        adding.clear();
     }
     let mut replicas = target;
     replicas.extend(&removing);

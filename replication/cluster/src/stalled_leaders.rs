@@ -42,7 +42,7 @@ pub fn replace_stalled_leaders(
             let mut isr = partition.isr.clone();
             isr.retain(|id| !stalled.contains(id));
             let ahead = isr.iter().filter(|id| offset(**id) > offset(leader));
-            if ahead.count() < rules.effective_min_isr(&partition.replicas).max(1) {
+            if ahead.count() < rules.min_isr_of(partition) {
                 continue;
             }
             if records.len() >= max {

@@ -96,6 +96,20 @@ impl TopicRules {
         self.min_insync_replicas.min(self.potential_isr(replicas))
     }
 
+    /// The ISR size that the leader of `partition` needs to commit, also during a reassignment.
+    #[doc(hidden)]
+    pub fn min_isr_of(&self, partition: &PartitionImage) -> usize {
+        self.min_isr_without(&partition.replicas, partition.uncounted_replicas())
+    }
+
+    /// The effective minimum of `replicas` without the `adding` ones, and at least 1. No leader
+    /// commits with a smaller ISR; one of Apache Kafka or of an earlier release may need a larger one.
+    pub(super) fn min_isr_without(&self, replicas: &[BrokerId], adding: &[BrokerId]) -> usize {
+        let counts = |id: &&BrokerId| !self.is_observer(**id) && !adding.contains(id);
+        let counted = replicas.iter().filter(counts).count();
+        self.min_insync_replicas.min(counted).max(1)
+    }
+
     /// How many of `replicas` can be in sync: all but the observers.
     pub(super) fn potential_isr(&self, replicas: &[BrokerId]) -> usize {
         replicas.iter().filter(|id| !self.is_observer(**id)).count()

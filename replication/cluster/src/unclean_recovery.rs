@@ -364,7 +364,8 @@ impl Recovery {
         partition: &PartitionImage,
     ) -> bool {
         let (replicas, named) = (&partition.replicas, &partition.last_known_elr);
-        let needed = rules.potential_isr(replicas) + 1 - rules.effective_min_isr(replicas);
+        let min_isr = rules.min_isr_without(replicas, &partition.adding_replicas);
+        let needed = rules.potential_isr(replicas) + 1 - min_isr;
         let reports = named
             .iter()
             .filter_map(|id| self.report(image, partition, *id));

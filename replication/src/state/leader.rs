@@ -54,6 +54,8 @@ pub struct LeaderState {
     isr: IsrState,
     /// All assigned replicas but this one, in the order of the assignment.
     followers: Vec<(BrokerId, ReplicaProgress)>,
+    /// The replicas that do not raise the effective minimum ISR, because they are being added.
+    uncounted: Vec<BrokerId>,
     /// The log start offset that each caught-up follower must report to join the ISR, and the broker epoch of its fetch.
     join_log_starts: Vec<((BrokerId, Option<BrokerEpoch>), i64)>,
     config: LeaderConfig,
@@ -78,6 +80,7 @@ impl LeaderState {
             epoch_start_offset: log.log_end_offset,
             isr: IsrState::committed_as(leadership.isr.clone()),
             followers: Vec::new(),
+            uncounted: Vec::new(),
             join_log_starts: Vec::new(),
             config,
             last_proposal: 0,
@@ -134,6 +137,28 @@ impl LeaderState {
             proposal: None,
             isr_changed: true,
         }
+    }
+
+    /// Notes the replicas that do not raise the minimum, by the metadata of `partition_epoch`. They
+    /// hold only together with the ISR of that epoch, so newer metadata resets them. Returns
+    /// effects if the minimum has changed.
+    pub(super) fn on_uncounted_replicas(
+        &mut self,
+        partition_epoch: PartitionEpoch,
+        uncounted: &[BrokerId],
+        log: LogOffsets,
+        moment: &Moment<'_>,
+    ) -> Option<LeaderEffects> {
+        if partition_epoch != self.partition_epoch {
+            return None;
+        }
+        let before = self.effective_min_isr();
+        self.uncounted = uncounted.to_vec();
+        (self.effective_min_isr() != before).then(|| LeaderEffects {
+            high_watermark: self.next_high_watermark(log, moment),
+            isr_changed: true,
+            ..LeaderEffects::default()
+        })
     }
 
     /// The next high watermark after an append, if it advances, as it does when the leader waits
@@ -248,11 +273,20 @@ impl LeaderState {
     }
 
     /// The ISR size that `acks=all` writes need: `min.insync.replicas`, capped by the number of
-    /// replicas that are not observers. Observers never join the ISR, so a higher minimum could
-    /// never be met.
+    /// replicas. Observers do not count, since they never join the ISR, and neither do replicas
+    /// that a reassignment is still adding.
     #[must_use]
     pub fn effective_min_isr(&self) -> usize {
-        commit::effective_min_isr(self.config.min_insync_replicas, self.potential_isr())
+        let uncounted = self.uncounted.iter().filter(|id| !self.is_observer(**id));
+        let counted = self.potential_isr().saturating_sub(uncounted.count());
+        commit::effective_min_isr(self.config.min_insync_replicas, counted)
+    }
+
+    /// The replicas that do not raise the effective minimum ISR, because they are being added.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn uncounted_replicas(&self) -> &[BrokerId] {
+        &self.uncounted
     }
 
     /// The largest size that the ISR can have: the number of replicas, this leader included,
@@ -341,6 +375,7 @@ impl LeaderState {
     /// Updates the list of followers to the assigned replicas. Followers that stay keep their
     /// progress.
     fn assign(&mut self, leadership: &Leadership) {
+        self.uncounted.clear();
         self.join_log_starts.clear();
         let followers = leadership.replicas.iter().copied();
         self.followers = followers

@@ -8,6 +8,10 @@ use super::leadership::{Leadership, LogOffsets, Moment};
 
 /// Whether a replica leads, follows, or does neither.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "a box would change a released variant"
+)]
 pub enum ReplicaRole {
     /// No metadata has arrived yet, or the replica was removed from this broker.
     None,
@@ -111,6 +115,33 @@ impl ReplicaState {
         self.leader_epoch = leadership.leader_epoch;
         self.partition_epoch = leadership.partition_epoch;
         change
+    }
+
+    /// Like [`on_leadership`](Self::on_leadership), with the replicas that by the same metadata do
+    /// not raise the minimum ISR.
+    #[doc(hidden)]
+    pub fn on_metadata(
+        &mut self,
+        leadership: &Leadership,
+        uncounted: &[BrokerId],
+        log: LogOffsets,
+        moment: &Moment<'_>,
+    ) -> RoleChange {
+        let mut change = self.on_leadership(leadership, log, moment);
+        let Some(recounted) = self.as_leader_mut().and_then(|leader| {
+            leader.on_uncounted_replicas(leadership.partition_epoch, uncounted, log, moment)
+        }) else {
+            return change;
+        };
+        if let RoleChange::Leader { effects, .. } = &mut change {
+            effects.high_watermark = recounted.high_watermark;
+            return change;
+        }
+        // An AlterPartition reply has brought this partition epoch before, but only with its ISR.
+        RoleChange::Leader {
+            effects: recounted,
+            is_new_epoch: false,
+        }
     }
 
     /// Gives up the role, because the topic was deleted, the replica was reassigned, or its log has
@@ -268,6 +299,32 @@ mod tests {
         assert_eq!(told(&mut state, Some(2), (4, 8)), follower(false));
         assert_eq!(told(&mut state, Some(2), (5, 9)), follower(true));
         assert_eq!(told(&mut state, None, (6, 10)), follower(true));
+    }
+
+    #[test]
+    fn uncounted_replicas_hold_only_in_the_partition_epoch_that_names_them() {
+        let config = LeaderConfig {
+            min_insync_replicas: 2,
+            ..LeaderConfig::default()
+        };
+        let mut state = ReplicaState::new(BrokerId(1), config);
+        let mut commits_up_to = |partition_epoch, isr: &[BrokerId], uncounted: &[BrokerId]| {
+            let metadata = Leadership {
+                isr: isr.to_vec(),
+                ..leadership(Some(1), 4, partition_epoch)
+            };
+            match state.on_metadata(&metadata, uncounted, LOG, &moment()) {
+                RoleChange::Leader { effects, .. } => effects.high_watermark,
+                RoleChange::Unchanged | RoleChange::Follower { .. } => None,
+            }
+        };
+        let (leader, added) = (BrokerId(1), BrokerId(2));
+        assert_eq!(commits_up_to(7, &[leader, added], &[added]), None);
+        assert_eq!(commits_up_to(8, &[leader], &[]), None, "2 is eligible");
+        assert_eq!(commits_up_to(7, &[leader, added], &[added]), None);
+        // As when an AlterPartition reply has brought the epoch before the metadata.
+        assert_eq!(commits_up_to(8, &[leader], &[added]), Some(5));
+        assert_eq!(commits_up_to(9, &[leader], &[added]), Some(5));
     }
 
     #[test]

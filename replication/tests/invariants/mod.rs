@@ -73,11 +73,12 @@ fn registered(world: &World, id: BrokerId) -> Option<&Broker> {
     (run.epoch == Some(registration.epoch)).then_some(broker)
 }
 
-/// min.insync.replicas, or the number of replicas that can be in sync at all if that is smaller.
+/// min.insync.replicas, or the number of original replicas that can be in sync at all if that is smaller.
 fn effective_min_isr(world: &World, partition: &PartitionImage) -> usize {
     let replicas = partition.replicas.iter();
     let voters = replicas.filter(|id| !world.setup.observers.contains(id));
-    world.min_isr().min(voters.count())
+    let original = voters.filter(|id| !partition.adding_replicas.contains(id));
+    world.min_isr().min(original.count().max(1))
 }
 
 /// Whether a broker's log has all that is committed, as far as its log start; if not, what it lacks.

@@ -242,7 +242,11 @@ impl Broker {
             )
         };
         let before = run.replica.partition_epoch();
-        match run.replica.on_leadership(&leadership, log, &moment) {
+        let uncounted = assigned.uncounted_replicas();
+        match run
+            .replica
+            .on_metadata(&leadership, uncounted, log, &moment)
+        {
             RoleChange::Unchanged => {}
             RoleChange::Leader {
                 mut effects,

@@ -175,5 +175,7 @@ impl Broker {
 pub(crate) fn effective_min_isr(min_isr: usize, leader: &LeaderState) -> usize {
     let followers = leader.followers().iter();
     let voters = followers.filter(|(follower, _)| !leader.is_observer(*follower));
-    commit::effective_min_isr(min_isr, 1 + voters.count())
+    let uncounted = leader.uncounted_replicas().iter();
+    let uncounted = uncounted.filter(|id| !leader.is_observer(**id));
+    commit::effective_min_isr(min_isr, 1 + voters.count() - uncounted.count())
 }

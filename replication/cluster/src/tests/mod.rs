@@ -252,7 +252,7 @@ pub(super) fn assert_invariants(image: &ClusterImage) {
                 elr.iter().all(|id| partition.replicas.contains(id)),
                 "{what}"
             );
-            if isr.len() >= rules.effective_min_isr(&partition.replicas) {
+            if isr.len() >= rules.min_isr_without(&partition.replicas, &partition.adding_replicas) {
                 assert_eq!(*elr, [], "ELR with enough in sync: {what}");
             }
         }

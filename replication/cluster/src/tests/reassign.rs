@@ -346,3 +346,80 @@ fn a_last_known_leader_that_is_no_replica_any_more_is_not_elected() {
     assert_eq!(state(&image).2, [] as [i32; 0]);
     assert_invariants(&image);
 }
+
+/// On its way from `original` to `target`, with this `min.insync.replicas`.
+fn reassigned(original: &[i32], target: &[i32], min_isr: &str) -> ClusterImage {
+    let configs = [("min.insync.replicas", min_isr)];
+    let image = with_replicas(&cluster_of(&[1, 2, 3, 4, 5]), "t", &[original], &configs);
+    reassign(&image, Some(target)).0
+}
+
+fn min_isr(image: &ClusterImage) -> usize {
+    let topic = image.topic("t").expect("the topic");
+    crate::TopicRules::of(image, topic, &RULES).min_isr_of(&topic.partitions[0])
+}
+
+#[test]
+fn the_minimum_changes_only_when_a_reassignment_completes() {
+    let raising = set_isr(&reassigned(&[1], &[1, 2, 3], "2"), &[1, 2]);
+    assert_eq!(min_isr(&raising), 1);
+    assert_eq!(min_isr(&set_isr(&raising, &[1, 2, 3])), 2);
+    let lowering = reassigned(&[1, 2, 3], &[1, 4], "3");
+    assert_eq!(min_isr(&lowering), 3);
+    assert_eq!(min_isr(&set_isr(&lowering, &[1, 2, 3, 4])), 2);
+}
+
+#[test]
+fn a_replica_is_not_eligible_if_the_leader_commits_without_it() {
+    let image = set_isr(&reassigned(&[1], &[1, 2, 3], "2"), &[1, 2]);
+    let image = fence(&fence(&image, 2), 1);
+    assert_eq!(state(&image).1, [1]);
+    assert_eq!(partition(&unfence(&image, 2)).leader, None);
+}
+
+#[test]
+fn added_replicas_count_while_another_controller_lists_eligible_ones() {
+    let image = reassigned(&[1], &[1, 2, 3], "2");
+    let change = crate::records::PartitionChangeRecord {
+        partition_id: 0,
+        topic_id: image.topic("t").expect("the topic").id.0,
+        eligible_leader_replicas: Some(vec![2]),
+        ..Default::default()
+    };
+    assert_eq!(min_isr(&apply(&image, &[change.into()])), 2);
+}
+
+#[test]
+fn replacing_or_cancelling_a_reassignment_does_not_raise_the_minimum() {
+    let image = fence(&set_isr(&reassigned(&[1], &[2, 3], "2"), &[1, 2]), 1);
+    for target in [Some(&[4][..]), Some(&[3, 4]), Some(&[3]), Some(&[1]), None] {
+        let (image, _) = reassign(&image, target);
+        assert!(partition(&image).is_reassigning(), "{target:?}");
+        assert_eq!(min_isr(&image), 1, "{target:?}");
+    }
+}
+
+#[test]
+fn a_replaced_reassignment_still_knows_the_original_replicas() {
+    let (image, _) = reassign(&reassigned(&[1], &[2, 3], "1"), Some(&[1, 3, 4]));
+    assert_eq!(assignment(&cancel(&image)), [vec![1], vec![], vec![]]);
+    assert!(partition(&set_isr(&image, &[1, 4])).is_reassigning());
+    assert_eq!(assignment(&set_isr(&image, &[1, 3, 4]))[0], [1, 3, 4]);
+}
+
+#[test]
+fn a_replica_that_stays_is_waited_for_only_if_the_isr_needs_it() {
+    for (original, target, min_isr, isr, completes) in [
+        (&[1, 2, 3][..], &[1, 4, 3][..], "2", &[1, 2, 4][..], true),
+        (&[1, 2, 3], &[1, 2, 3, 4], "2", &[1, 2, 4], true),
+        // The ISR would be below the minimum.
+        (&[1, 2, 3], &[1, 4, 3], "3", &[1, 2, 4], false),
+        (&[1, 3], &[1, 3, 4], "3", &[1, 4], false),
+        // The ISR would be smaller than before.
+        (&[1, 2, 3, 5], &[1, 4, 3], "1", &[1, 2, 4, 5], false),
+    ] {
+        let image = set_isr(&fence(&reassigned(original, target, min_isr), 3), isr);
+        let is_complete = !partition(&image).is_reassigning();
+        assert_eq!(is_complete, completes, "{original:?} {target:?} {min_isr}");
+    }
+}

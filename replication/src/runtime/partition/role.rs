@@ -237,6 +237,16 @@ impl Partition {
     /// # Errors
     /// When the start of a new leader epoch cannot be written; the partition has no role then.
     pub fn become_as(self: &Arc<Self>, next: Leadership) -> Result<FetcherChange, PartitionError> {
+        self.apply_metadata(next, &[])
+    }
+
+    /// Like [`become_as`](Self::become_as), with the replicas that by the same metadata do not
+    /// raise the minimum ISR.
+    pub(in crate::runtime) fn apply_metadata(
+        self: &Arc<Self>,
+        next: Leadership,
+        uncounted: &[BrokerId],
+    ) -> Result<FetcherChange, PartitionError> {
         let (change, deferred) = {
             let mut role = aside::lock(&self.role);
             if next.leader == Some(self.context.local_broker())
@@ -248,7 +258,7 @@ impl Partition {
                 })?;
             }
             let _call = self.log.begin_call();
-            let changed = self.change_role(&mut role, next);
+            let changed = self.change_role(&mut role, next, uncounted);
             drop(role);
             changed.inspect_err(|_| self.wake_all())?
         };
@@ -263,13 +273,14 @@ impl Partition {
         &self,
         role: &mut Role,
         next: Leadership,
+        uncounted: &[BrokerId],
     ) -> Result<(FetcherChange, DeferredEffects), PartitionError> {
         self.apply_recorded_deletions(next.leader == Some(self.context.local_broker()));
         let offsets = self.offsets();
         let was_leader = role.replica.as_leader().is_some();
         let change = self
             .context
-            .at_this_moment(|moment| role.replica.on_leadership(&next, offsets, moment));
+            .at_this_moment(|moment| role.replica.on_metadata(&next, uncounted, offsets, moment));
         let (fetcher, deferred) = match change {
             RoleChange::Unchanged => return Ok((FetcherChange::None, DeferredEffects::default())),
             RoleChange::Leader {

@@ -96,8 +96,7 @@ impl ReplicaManager {
                 later.insert(*index);
             } else {
                 is_directory_unknown |= !self.is_directory_known(partition, &slot);
-                let leadership = Leadership::from(&**partition);
-                self.take_role(topic, *index, &mut slot, leadership, &settings, now_ms);
+                self.take_role(topic, *index, &mut slot, partition, &settings, now_ms);
             }
             let is_same = matches!(
                 (&hosted.replicas[at], &slot),
@@ -125,18 +124,18 @@ impl ReplicaManager {
         }
     }
 
-    /// Makes the replica in `slot` leader or follower as `leadership` says, and opens its log first
+    /// Makes the replica in `slot` leader or follower as `metadata` says, and opens its log first
     /// if need be. If either fails, `slot` becomes offline.
     fn take_role(
         &self,
         topic: &TopicImage,
         index: i32,
         slot: &mut Replica,
-        leadership: Leadership,
+        metadata: &PartitionImage,
         settings: &TopicSettings,
         now_ms: i64,
     ) {
-        if leadership.leader == Some(self.local_broker()) {
+        if metadata.leader == Some(self.local_broker()) {
             // The fetcher lets go of the partition before it leads.
             self.unfollow(topic.id, index);
         }
@@ -148,7 +147,8 @@ impl ReplicaManager {
             }
         };
         let outcome = opened.and_then(|partition| {
-            let change = partition.become_as(leadership)?;
+            let change =
+                partition.apply_metadata(metadata.into(), metadata.uncounted_replicas())?;
             Ok((partition, change))
         });
         match outcome {

@@ -75,6 +75,7 @@ impl Leading {
                 epoch_start_offset: 0,
                 isr: IsrState::committed_as(Vec::new()),
                 followers: Vec::new(),
+                uncounted: Vec::new(),
                 config: LeaderConfig::default(),
                 last_proposal: 0,
             },

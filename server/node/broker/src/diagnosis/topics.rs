@@ -97,11 +97,11 @@ pub(super) fn lookalikes(image: &ClusterImage, report: &Report) -> BTreeMap<Stri
 
 fn under_min_isr(topic: &TopicImage, rules: &TopicRules) -> Option<TopicProblem> {
     let short = (topic.partitions.iter())
-        .filter(|partition| partition.isr.len() < rules.effective_min_isr(&partition.replicas));
+        .filter(|partition| partition.isr.len() < rules.min_isr_of(partition));
     let missing = (short.clone())
         .flat_map(|partition| (partition.replicas.iter()).filter(|id| !partition.isr.contains(id)));
     Some(TopicProblem::UnderMinIsr {
-        min_isr: rules.effective_min_isr(&short.clone().next()?.replicas),
+        min_isr: rules.min_isr_of(short.clone().next()?),
         missing: missing.map(|id| id.0).collect(),
         partitions: short.count(),
     })

@@ -12,7 +12,9 @@ mod upkeep;
 use std::sync::Arc;
 
 pub use brokers::Peer;
-use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage};
+use highwater_replication::cluster::{
+    ClusterImage, PartitionImage, ReplicationDefaults, TopicImage, TopicRules,
+};
 use highwater_storage::{BrokerId, TopicPartition};
 pub use partitions::Coordinated;
 pub(crate) use records::NewRecord;
@@ -78,12 +80,16 @@ impl Cluster {
         let committed = || {
             let image = self.image().ok()?;
             let (log, now) = (log(leader)?, image.partition(&name.topic, name.partition)?);
-            let needed = now
-                .replicas
-                .len()
-                .min(log.config().min_insync_replicas as usize);
+            let rules = TopicRules {
+                min_insync_replicas: log.config().min_insync_replicas as usize,
+                ..TopicRules::of(
+                    &image,
+                    image.topic(&name.topic)?,
+                    &ReplicationDefaults::default(),
+                )
+            };
             let can_commit = now.leader == partition.leader
-                && now.isr.len() >= needed
+                && now.isr.len() >= rules.min_isr_of(now)
                 && now.isr.iter().all(is_following);
             Some(if can_commit {
                 log_end_offset

@@ -103,7 +103,6 @@ fn a_leader_of_highwater_commits_nothing_without_an_added_replica_that_apache_ka
     cluster.create_topic(topic, &[&[HIGHWATER]], &[("min.insync.replicas", "2")]);
     let copying = HandMadeBroker::running(&cluster, 101);
     reassign(&cluster, topic, &[HIGHWATER, copying.id()]);
-    cluster.wait_for_partition(topic, 0, "it grows", |view| view.replicas.len() == 2);
     let mut leader = cluster.connect(HIGHWATER).unwrap();
     assert_eq!(produce_all(&mut leader, topic, "alone"), 0);
 

@@ -96,7 +96,7 @@ fn a_replica_that_was_away_while_its_topic_was_made_anew_has_nothing_of_the_old_
 }
 
 /// Asks for these replicas of partition 0, or for the end of what is under way; gives the error.
-fn reassign(cluster: &Cluster, topic: &str, replicas: Option<&[i32]>) -> i16 {
+pub(crate) fn reassign(cluster: &Cluster, topic: &str, replicas: Option<&[i32]>) -> i16 {
     let replicas = replicas.map(|ids| ids.iter().map(|&id| BrokerId(id)).collect());
     let partition = ReassignablePartition::default()
         .with_partition_index(0)

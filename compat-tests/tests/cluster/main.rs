@@ -16,6 +16,7 @@ mod disks;
 mod elections;
 mod failure_scripts;
 mod faults;
+mod follower_reads;
 mod following;
 mod group_coordinator;
 mod harness;

@@ -126,7 +126,7 @@ impl Partition {
     }
 
     /// A result without records that carries the log's current offsets.
-    fn nothing_read(&self) -> PartitionRead {
+    pub(super) fn nothing_read(&self) -> PartitionRead {
         let log = self.log();
         let (log_start_offset, high_watermark) = (log.log_start_offset(), log.high_watermark());
         PartitionRead {

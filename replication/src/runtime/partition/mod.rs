@@ -18,8 +18,10 @@
 //! [`NotLeader`](super::error::PartitionError::NotLeader) however late it checks.
 
 mod append;
+mod checks;
 mod flush;
 mod follow;
+mod follower_reads;
 mod idle;
 mod idle_follower;
 mod lead;

@@ -1,5 +1,6 @@
 //! The state of a partition, and the changes of its role.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -18,7 +19,6 @@ use crate::runtime::stored_log_start::StoredLogStart;
 use crate::runtime::topic_settings::TopicSettings;
 use crate::runtime::traffic::TopicTraffic;
 use crate::state::conditional::Turns;
-use crate::state::fencing::check_leader_epoch;
 use crate::state::isr::IsrProposal;
 use crate::state::leader::LeaderEffects;
 use crate::state::leadership::{Leadership, LogOffsets};
@@ -45,6 +45,8 @@ pub struct Partition {
     pub(in crate::runtime) stored_log_start: Arc<StoredLogStart>,
     /// The followers whose fetch sessions skip this partition, or last did.
     pub(super) idle_followers: Mutex<Vec<Arc<IdleFollower>>>,
+    /// The high watermark that each follower was last sent; empty unless followers serve consumers.
+    pub(super) sent_high_watermarks: Mutex<BTreeMap<BrokerId, i64>>,
     /// Lets one producer at a time take a blocking thread to wait for the role lock, while that is
     /// held over disk I/O.
     pub(super) role_waiters: tokio::sync::Mutex<()>,
@@ -56,6 +58,7 @@ pub struct Partition {
     /// replica.
     pub(super) is_leader_throttled: AtomicBool,
     pub(super) is_follower_throttled: AtomicBool,
+    pub(super) is_observer: AtomicBool,
     /// An append or a flush as leader has found the disk full.
     pub(super) is_out_of_space: AtomicBool,
     /// The log was opened with a hole, and is not known to have a batch behind it.
@@ -137,14 +140,16 @@ impl Partition {
             flush_watch,
             flushing: Mutex::default(),
             idle_followers: Mutex::default(),
+            sent_high_watermarks: Mutex::default(),
             role_waiters: tokio::sync::Mutex::default(),
             turns: Mutex::default(),
             removal_wait: Mutex::default(),
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
+            is_observer: AtomicBool::new(false),
             is_out_of_space: AtomicBool::new(false),
         };
-        partition.set_throttled(settings);
+        partition.note_settings(settings);
         let readers = [
             &partition.high_watermark_watch,
             &partition.log_end_watch,
@@ -155,13 +160,15 @@ impl Partition {
         partition
     }
 
-    /// Notes whether the topic's settings name this replica as throttled, as leader and as
-    /// follower.
-    pub(super) fn set_throttled(&self, settings: &TopicSettings) {
+    /// Notes whether the topic's settings name this replica as an observer, and as a throttled
+    /// leader or follower.
+    fn note_settings(&self, settings: &TopicSettings) {
         let (partition, broker) = (
             self.topic_partition.partition,
             self.context.local_broker().0,
         );
+        let is_observer = settings.observers.contains(&BrokerId(broker));
+        self.is_observer.store(is_observer, Ordering::Relaxed);
         let as_leader = settings.leader_throttled.contains(partition, broker);
         let as_follower = settings.follower_throttled.contains(partition, broker);
         self.is_leader_throttled.store(as_leader, Ordering::Relaxed);
@@ -376,7 +383,7 @@ impl Partition {
         let deferred = {
             let mut role = aside::lock(&self.role);
             let leader_config = settings.leader_config();
-            self.set_throttled(&settings);
+            self.note_settings(&settings);
             self.log.set_config(settings.log);
             let offsets = self.offsets();
             let effects = self
@@ -390,57 +397,6 @@ impl Partition {
             }
         };
         self.finish(deferred);
-    }
-
-    /// Checks that this broker leads the partition, and in `requested_epoch` if the request names
-    /// one.
-    ///
-    /// # Errors
-    /// [`PartitionError::Fenced`] or [`PartitionError::NotLeader`].
-    pub fn check_leader(&self, requested_epoch: Option<LeaderEpoch>) -> Result<(), PartitionError> {
-        self.check_readable(requested_epoch, true).map(drop)
-    }
-
-    /// Like [`check_leader`](Self::check_leader), but a follower may serve the request too, unless
-    /// `leader_only`.
-    ///
-    /// # Errors
-    /// [`PartitionError::Fenced`] or [`PartitionError::NotLeader`].
-    pub fn check_served(
-        &self,
-        requested_epoch: Option<LeaderEpoch>,
-        leader_only: bool,
-    ) -> Result<(), PartitionError> {
-        self.check_readable(requested_epoch, leader_only).map(drop)
-    }
-
-    /// Checks the leader epoch of a request, and that this replica may serve it: as leader, or
-    /// unless `leader_only` as a follower whose log has no hole. Returns the view that was checked.
-    pub(in crate::runtime) fn check_readable(
-        &self,
-        requested_epoch: Option<LeaderEpoch>,
-        leader_only: bool,
-    ) -> Result<arc_swap::Guard<Arc<PartitionView>>, PartitionError> {
-        let view = self.view.load();
-        check_leader_epoch(view.leader_epoch, requested_epoch)?;
-        match view.role {
-            RoleView::Leader { .. } => Ok(view),
-            // In a follower's hole, a consumer would skip records that the leader may have.
-            RoleView::Follower if !leader_only && self.log.first_hole().is_none() => Ok(view),
-            RoleView::Follower | RoleView::None => Err(view.not_leader()),
-        }
-    }
-
-    /// Fails with [`PartitionError::NotLeader`] if this leader has followers and the broker's
-    /// session has expired: one of them may have been elected meanwhile.
-    pub(in crate::runtime) fn check_session(
-        &self,
-        view: &PartitionView,
-    ) -> Result<(), PartitionError> {
-        if view.leads_followers() && self.context.is_session_expired() {
-            return Err(view.not_leader());
-        }
-        Ok(())
     }
 
     /// The log start offset, the high watermark and the log end offset.

@@ -34,6 +34,8 @@ pub(super) struct Reader {
     pub isolation: ReadIsolation,
     /// Whether only a leader may serve the reader: fetching from followers needs v11.
     pub leader_only: bool,
+    /// Whether the reader is a tool that inspects this very replica, in sync or not.
+    pub is_debugging: bool,
     /// The consumer's rack; empty when it names none.
     pub rack: StrBytes,
 }
@@ -331,7 +333,8 @@ fn read(
     pass: Pass,
 ) -> Result<PartitionRead, ReadFailure> {
     let read = match reader.follower {
-        None => partition.read(request, &reader.rack),
+        None if reader.is_debugging => partition.read(request, &reader.rack),
+        None => partition.read_or_send_to_leader(request, &reader.rack),
         Some((replica, broker_epoch)) => {
             let fetch = FollowerFetch {
                 replica,

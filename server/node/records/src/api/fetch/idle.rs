@@ -24,10 +24,18 @@ impl Fetch {
             follower,
             isolation,
             leader_only,
+            is_debugging,
             rack,
         } = &self.reader;
         let client = (self.ctx.session.principal(), self.ctx.peer.ip());
-        let reader = (follower, *isolation as u8, leader_only, rack, client);
+        let reader = (
+            follower,
+            *isolation as u8,
+            leader_only,
+            is_debugging,
+            rack,
+            client,
+        );
         let conditions = Conditions {
             reader: BuildHasherDefault::<DefaultHasher>::new().hash_one(reader),
             acls: self.part.authorizer.acls(),

@@ -19,6 +19,7 @@
 
 mod authorization;
 mod evaluate;
+mod high_watermarks;
 mod idle;
 mod notes;
 mod quota;
@@ -59,6 +60,8 @@ const TOPIC_IDS_FROM: i16 = 13;
 const RACK_ID_FROM: i16 = 11;
 /// The first version with the state of the replica that fetches in a field of its own.
 const REPLICA_STATE_FROM: i16 = 15;
+/// The `replica_id` of tools that compare replicas.
+const DEBUGGING_CONSUMER: i32 = -2;
 /// The `isolation_level` that means `read_committed`.
 const READ_COMMITTED: i8 = 1;
 /// The memory that a parked fetch holds for each partition, without the topic's name: the target, and its registration
@@ -232,6 +235,7 @@ impl Fetch {
             // Registered before the evaluation, so that no move falls between the two. Registered anew after each
             // wake-up, because another follower may be waiting for its turn.
             let _registrations = self.register(context.targets(), &notify);
+            let _high_watermarks = self.watch_high_watermarks(context.targets(), &notify);
             let evaluation = self.evaluate(context, Pass::Again { may_wait: false });
             if !is_latest || evaluation.is_due(&self.limits) {
                 return evaluation;
@@ -318,6 +322,7 @@ impl Fetch {
         let results = evaluation.results();
         let from_follower = self.reader.follower.is_some();
         evaluation.count_as_sent(from_follower);
+        self.note_high_watermarks(&evaluation);
         let now_ms = clock::now_ms();
         if !from_follower && self.is_observed {
             self.move_cursors(context.targets(), &evaluation, Stage::Answered, now_ms);
@@ -353,6 +358,7 @@ fn reader(request: &FetchRequest, version: i16) -> Reader {
         follower: (replica_id >= 0).then_some((BrokerId(replica_id), broker_epoch)),
         isolation: isolation(replica_id, request.isolation_level),
         leader_only: version < RACK_ID_FROM,
+        is_debugging: replica_id == DEBUGGING_CONSUMER,
         rack: request.rack_id.clone(),
     }
 }

@@ -1,0 +1,67 @@
+//! Keeps the consumers of a follower (KIP-392) from waiting for records that are already committed.
+
+use std::sync::atomic::Ordering;
+
+use highwater_storage::BrokerId;
+
+use super::role::Partition;
+use super::view::{PartitionView, RoleView};
+use crate::runtime::error::PartitionError;
+use crate::runtime::read::{PartitionRead, PartitionReadRequest};
+use crate::state::replica_selector::ReplicaSelector;
+
+impl Partition {
+    /// Like [`read`](Self::read), but a follower that is out of sync sends the consumer to the
+    /// leader instead of letting it wait. It still serves the records that it has: it may be back
+    /// in the ISR without knowing, and the leader would then send the consumer here again.
+    ///
+    /// # Errors
+    /// Those of [`read`](Self::read).
+    #[doc(hidden)]
+    pub fn read_or_send_to_leader(
+        &self,
+        request: PartitionReadRequest,
+        client_rack: &str,
+    ) -> Result<PartitionRead, PartitionError> {
+        let view = self.view.load();
+        if !self.is_out_of_sync(&view) || request.fetch_offset < self.upper_bound(request.isolation)
+        {
+            return self.read(request, client_rack);
+        }
+        self.check_served(request.current_leader_epoch, request.leader_only)?;
+        let selector = self.context.settings().replica_selector;
+        if client_rack.is_empty() || selector == ReplicaSelector::Leader {
+            // Nobody has sent this consumer here, so its metadata is stale.
+            return Err(view.not_leader());
+        }
+        // After an error, KafkaJS would keep its preferred replica, and rejoin its group in a loop.
+        Ok(PartitionRead {
+            preferred_read_replica: view.leader,
+            ..self.nothing_read()
+        })
+    }
+
+    /// Whether this replica should be in the ISR, but a leader goes on without it.
+    fn is_out_of_sync(&self, view: &PartitionView) -> bool {
+        view.role == RoleView::Follower
+            && view.leader.is_some()
+            && !view.isr.contains(&self.context.local_broker())
+            && !self.is_observer.load(Ordering::Relaxed)
+    }
+
+    /// The lowest high watermark that would let `follower`, whose log ends at `fetch_offset`, serve
+    /// more records; `None` if it knows that all of its records are committed.
+    #[doc(hidden)]
+    pub fn high_watermark_awaited_by(&self, follower: BrokerId, fetch_offset: i64) -> Option<i64> {
+        let sent = self.sent_high_watermarks.lock().get(&follower).copied();
+        Some(sent.unwrap_or(0) + 1).filter(|next| *next <= fetch_offset)
+    }
+
+    /// Notes the high watermark of a fetch response to `follower`.
+    #[doc(hidden)]
+    pub fn on_high_watermark_sent(&self, follower: BrokerId, high_watermark: i64) {
+        self.sent_high_watermarks
+            .lock()
+            .insert(follower, high_watermark);
+    }
+}

@@ -9,7 +9,7 @@ async function connect(t, ...args) {
   const brokers = cluster.bootstrapServers.split(",");
   const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { initialRetryTime: 50, retries: 10 } });
   const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
-  const consumer = kafka.consumer({ groupId: "billing", maxWaitTimeInMs: 100 });
+  const consumer = kafka.consumer({ groupId: "billing", maxWaitTimeInMs: 100, rackId: "near" });
   t.after(() => Promise.all([producer.disconnect(), consumer.disconnect()]).finally(cluster.stop));
   await Promise.all([producer.connect(), consumer.connect()]);
   const send = (value) => producer.send({ topic: "orders", messages: [{ value }] });
@@ -50,6 +50,23 @@ test("the producer follows a leader that moves", { timeout: 60_000 }, async (t) 
   assert.equal(produced[0].error, "NOT_LEADER_OR_FOLLOWER");
   assert.equal(produced.at(-1).broker, broker);
   assert.deepEqual(await readUntil(consumer, "second"), ["first", "second"]);
+});
+
+test("the consumer leaves a follower that falls out of sync", { timeout: 60_000 }, async (t) => {
+  const { cluster, send, consumer } = await connect(t, "--brokers", "2", "--racks", "far,near", "--topic", "orders");
+  const orders = { topic: "orders", partition: 0 };
+  const { leader } = (await cluster.call("state")).partitions.find(({ topic }) => topic === "orders");
+  if (leader !== 1) await cluster.call("move_leader", { ...orders, broker: 1 });
+  await send("first");
+  const firstBatch = new Promise((resolve) => consumer.on(consumer.events.END_BATCH_PROCESS, resolve));
+  const values = readUntil(consumer, "second");
+  await firstBatch;
+  assert.equal((await cluster.call("requests")).requests.findLast(({ api }) => api === "Fetch").broker, 2);
+
+  await cluster.call("hold_follower", { ...orders, broker: 2 });
+  await send("second");
+
+  assert.deepEqual(await values, ["first", "second"]);
 });
 
 test("with Kafka's timing a dead broker is replaced only later", { timeout: 60_000 }, async (t) => {

@@ -75,6 +75,8 @@ class Cluster(Calls):
         console: Each broker serves the web console, on free ports or on consecutive ports from the given one.
         schema_registry: Each broker serves the schema registry, on ports that are chosen as for `console`.
         port: The brokers listen for clients on consecutive ports from this one, instead of on free ports.
+        racks: Names of racks, which the brokers get in turn. A consumer with `client.rack` then reads from the
+            replica in its rack.
         kafka_timing: Failovers and rebalances take as long as in Apache Kafka, and `kill_broker` does not wait for
             the failover. HIGHWATER_KAFKA_TIMING=true enables that for every cluster.
         schemas: A folder or file of schemas to register, several, or a mapping from topics to files.
@@ -114,6 +116,7 @@ class Cluster(Calls):
         schemas: _Path | Iterable[_Path] | Mapping[str, _Path] = (),
         records: _Path | Iterable[_Path] | Mapping[str, _Path] = (),
         port: int | None = None,
+        racks: Iterable[str] = (),
     ) -> None:
         arguments = [f"--brokers={brokers}", f"--log={log_filter}"]
         flags = {"--strict": strict, "--tls": tls, "--kafka-timing": kafka_timing}
@@ -125,6 +128,9 @@ class Cluster(Calls):
             raise ValueError("sasl: a user name must not contain a colon")
         arguments += [f"--sasl={user}:{password}" for user, password in (sasl or {}).items()]
         arguments += [f"--topic={topic}" for topic in _topic_specs(topics)]
+        if isinstance(racks, (str, int)):
+            raise TypeError("racks must be a list of names, such as ['a', 'b']")
+        arguments += [f"--racks={rack}" for rack in racks]
         for flag, files in (("--schemas", schemas), ("--records", records)):
             if isinstance(files, Mapping):
                 arguments += [f"{flag}={topic}={os.fspath(path)}" for topic, path in files.items()]

@@ -21,7 +21,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers",
         "highwater(brokers=, topics=, settings=, log_filter=, strict=, tls=, sasl=, console=, schema_registry=, "
-        "kafka_timing=, schemas=, records=, port=): the arguments of highwater.Cluster for the fixtures "
+        "kafka_timing=, schemas=, records=, port=, racks=): the arguments of highwater.Cluster for the fixtures "
         "highwater_broker and highwater_cluster",
     )
 

@@ -37,6 +37,10 @@ pub(super) struct TestClusterArguments {
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
 
+    /// Assign these racks to the brokers in turn, and let consumers with client.rack read from followers
+    #[arg(long, value_name = "RACK,...", value_delimiter = ',')]
+    racks: Vec<String>,
+
     #[command(flatten)]
     topics: Topics,
 
@@ -158,7 +162,7 @@ async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::R
     options.has_kafka_timing |= arguments.kafka_timing;
     options.first_client_port = arguments.port.unwrap_or_default();
     options.first_console_port = arguments.console.map(Option::unwrap_or_default);
-    let cluster = Arc::new(Cluster::with_options(plan, options)?);
+    let cluster = Arc::new(Cluster::with_options(plan, options)?.with_racks(&arguments.racks)?);
     let served = tokio::select! {
         failed = serve(&cluster, secured.as_ref()) => failed,
         _ = signals.next() => Ok(()),

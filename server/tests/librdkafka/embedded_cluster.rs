@@ -8,7 +8,7 @@ use highwater::EmbeddedCluster;
 use highwater::test_cluster::{
     BrokerState, CallError, Coordinated, FaultKind, PartitionInfo, Peer, Requests, When,
 };
-use kafka_protocol::messages::InitProducerIdRequest;
+use kafka_protocol::messages::{DescribeClusterRequest, InitProducerIdRequest};
 
 use super::*;
 
@@ -292,6 +292,21 @@ fn a_producer_that_outlives_a_reset_shares_its_id_with_no_new_one() {
     cluster.reset().unwrap();
     cluster.reset().unwrap();
     assert!(first < second && second < next_id());
+}
+
+#[test]
+fn the_brokers_get_the_racks_in_turn() {
+    let options = highwater::test_cluster::ClusterOptions::default().racks(&["a", "b"]);
+    let cluster = EmbeddedCluster::start_with_options(3, &[], options).unwrap();
+    let server = cluster.state().unwrap().brokers[0].address.parse().unwrap();
+    let mut connection = Connection::open(server).unwrap();
+    let mut brokers = connection
+        .call(0, &DescribeClusterRequest::default())
+        .unwrap()
+        .brokers;
+    brokers.sort_by_key(|broker| broker.broker_id);
+    let racks = Vec::from_iter(brokers.iter().map(|broker| broker.rack.as_deref()));
+    assert_eq!(racks, [Some("a"), Some("b"), Some("a")]);
 }
 
 #[test]

@@ -49,6 +49,7 @@ pub struct Cluster {
     /// The URL of each broker's schema registry. Empty if the registry is off.
     pub schema_registry_urls: Vec<String>,
     pub(crate) options: Options,
+    pub(crate) racks: Vec<String>,
     pub(crate) faults: Arc<Faults>,
     /// The killed brokers whose failover no call has waited for yet, each with the metadata from before its death.
     pub(crate) failovers: Mutex<BTreeMap<i32, Arc<ClusterImage>>>,
@@ -166,6 +167,7 @@ impl Cluster {
             warning,
             schema_registry_urls,
             options,
+            racks: Vec::new(),
             faults: Arc::default(),
             failovers: Mutex::default(),
             ports,
@@ -364,6 +366,7 @@ impl Cluster {
         }
         let mut own = nodes.own_settings.get(&id).cloned().unwrap_or_default();
         let registry = self.schema_registry_urls.get(id as usize - 1);
+        own.extend(self.rack_setting(id));
         own.extend(registry.map(|url| (REGISTRY_LISTENERS.to_owned(), url.clone())));
         let config = self
             .plan

@@ -52,6 +52,7 @@ pub struct ClusterOptions {
     is_strict: bool,
     has_kafka_timing: bool,
     port: u16,
+    racks: &'static [&'static str],
 }
 
 impl ClusterOptions {
@@ -74,6 +75,14 @@ impl ClusterOptions {
     #[must_use]
     pub fn port(mut self, port: u16) -> Self {
         self.port = port;
+        self
+    }
+
+    /// Assigns `racks` to the brokers in turn, starting with broker 1. A consumer with `client.rack` then reads from
+    /// the replica in its rack.
+    #[must_use]
+    pub fn racks(mut self, racks: &'static [&'static str]) -> Self {
+        self.racks = racks;
         self
     }
 }
@@ -113,7 +122,7 @@ impl EmbeddedCluster {
         Self::start_with_options(brokers, settings, ClusterOptions::default().strict())
     }
 
-    /// Like [`start_with`](Self::start_with), in strict mode, with Kafka's timing, or on fixed ports.
+    /// Like [`start_with`](Self::start_with), in strict mode, with Kafka's timing, with racks, or on fixed ports.
     ///
     /// # Errors
     /// The errors of [`start_with`](Self::start_with), and in strict mode when a setting is unknown.
@@ -126,6 +135,7 @@ impl EmbeddedCluster {
             is_strict,
             has_kafka_timing,
             port,
+            racks,
         } = options;
         let mut options = Options::new(is_strict)?;
         options.has_kafka_timing |= has_kafka_timing;
@@ -145,7 +155,7 @@ impl EmbeddedCluster {
             .build()?;
         let cluster = {
             let _entered = runtime.enter();
-            Cluster::with_options(plan, options)
+            Cluster::with_options(plan, options).and_then(|cluster| cluster.with_racks(racks))
         };
         let this = match cluster {
             Ok(cluster) => Self {

@@ -27,6 +27,7 @@ mod payload;
 #[doc(hidden)]
 pub mod plan;
 mod port;
+mod racks;
 mod requests;
 mod state;
 

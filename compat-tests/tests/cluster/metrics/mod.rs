@@ -5,6 +5,7 @@ mod clients;
 mod cost;
 pub(crate) mod page;
 mod prometheus;
+mod reassignments;
 mod share;
 mod streams;
 mod values;

@@ -8,7 +8,7 @@ use highwater_records::refusals::RefusalReason;
 use highwater_replication::runtime::partition::Partition;
 
 use super::families::{Families, number};
-use super::partitions::Health;
+use super::partitions::{Health, is_only_growing};
 use crate::node::{Broker, Stage};
 
 /// The stage of the start, as the number of Kafka's `BrokerState`.
@@ -51,11 +51,13 @@ fn replicas(
 ) -> fmt::Result {
     let (mut led, mut under_replicated, mut under_min_isr, mut waiting) = (0, 0, 0, 0);
     let mut at_min_isr = 0;
+    let image = broker.image();
     for partition in partitions {
         waiting += partition.high_watermark_watch().waiting() + partition.log_end_watch().waiting();
         let health = Health::of(&partition.view());
         led += usize::from(health.is_led);
-        under_replicated += usize::from(health.is_under_replicated);
+        under_replicated +=
+            usize::from(health.is_under_replicated && !is_only_growing(&image, partition));
         under_min_isr += usize::from(health.is_under_min_isr);
         at_min_isr += usize::from(health.is_at_min_isr);
     }
@@ -74,7 +76,7 @@ fn replicas(
         ),
         (
             "underreplicatedpartitions",
-            "Partitions led by this broker that have a replica outside the ISR.",
+            "Partitions led by this broker whose ISR is smaller than their replication factor.",
             under_replicated,
         ),
         (

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use highwater_peer::share::end_for_consumers;
-use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::{ClusterImage, ReplicationDefaults, TopicRules};
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::{Partition, PartitionView, RoleView};
 use highwater_storage::Log;
@@ -40,6 +40,21 @@ impl Health {
             is_at_min_isr: view.isr.len() == effective_min_isr,
         }
     }
+}
+
+/// Whether a reassignment adds replicas to `partition`, and its ISR is as large as the original replicas can make it.
+/// Kafka does not call that under-replicated, but kafka_exporter does.
+pub(super) fn is_only_growing(image: &ClusterImage, partition: &Partition) -> bool {
+    let Some(topic) = image.topic_by_id(partition.topic_id()) else {
+        return false;
+    };
+    let Some(metadata) = topic.partition(partition.topic_partition().partition) else {
+        return false;
+    };
+    let rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
+    let (replicas, adding) = (metadata.replicas.iter(), &metadata.adding_replicas);
+    let original = replicas.filter(|id| !adding.contains(id) && !rules.is_observer(**id));
+    !adding.is_empty() && metadata.isr.len() >= original.count()
 }
 
 /// A name, its help, and its value for a partition that has one.

@@ -4,7 +4,7 @@ use compat_tests::cluster::{Cluster, ClusterOptions, HandMadeBroker, for_highwat
 use compat_tests::raw::code;
 
 use crate::following::MIN_ISR_2;
-use crate::support::{LONG, one, produce, produce_all};
+use crate::support::{LONG, one, produce, produce_all, set_topic_config};
 
 const TOPIC: &str = "reassigned";
 
@@ -89,6 +89,23 @@ fn a_move_does_not_wait_for_a_stopped_broker_that_it_neither_adds_nor_removes() 
         assert_eq!(write(cluster), 0);
         cluster.stop(3).unwrap();
         reassign(cluster, &[2, 3]);
+        wait_for_replicas(cluster, &[2, 3]);
+        assert_eq!(
+            produce_all(&mut cluster.connect(2).unwrap(), TOPIC, "moved"),
+            1
+        );
+    });
+}
+
+#[test]
+fn lowering_the_minimum_completes_a_move_that_has_waited_for_it() {
+    for_highwater_cluster(&options(), |cluster| {
+        cluster.create_topic(TOPIC, &[&[1, 3]], MIN_ISR_2);
+        cluster.stop(3).unwrap();
+        reassign(cluster, &[2, 3]);
+        cluster.wait_for_leader_and_isr(TOPIC, 0, 1, &[1, 2]);
+        assert_eq!(write(cluster), 0);
+        set_topic_config(cluster, TOPIC, "min.insync.replicas", "1");
         wait_for_replicas(cluster, &[2, 3]);
         assert_eq!(
             produce_all(&mut cluster.connect(2).unwrap(), TOPIC, "moved"),

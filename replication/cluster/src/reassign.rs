@@ -30,7 +30,7 @@ use super::observers::check_first_replica;
 use super::partition_change::{PartitionChangeBuilder, is_cancelled};
 use super::placement::validate_manual_assignment;
 use super::records::MetadataRecord;
-use super::topic_rules::{ReplicationDefaults, TopicRules};
+use super::topic_rules::{MIN_INSYNC_REPLICAS, ReplicationDefaults, TopicRules};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reassignment {
@@ -164,6 +164,38 @@ fn cancel<'a>(
     Ok(builder
         .target_replicas(replicas)
         .target_removing(added.clone()))
+}
+
+/// The records that follow `config_changes` and complete the reassignments which have waited only
+/// for the previous `min.insync.replicas`. Nothing else may ever change those partitions.
+#[doc(hidden)]
+pub fn complete_after_config_changes(
+    image: &ClusterImage,
+    defaults: &ReplicationDefaults,
+    config_changes: &[MetadataRecord],
+) -> Result<Vec<MetadataRecord>, ClusterError> {
+    let sets_minimum = |record: &MetadataRecord| match record {
+        MetadataRecord::Config(config) => config.name == MIN_INSYNC_REPLICAS,
+        _ => false,
+    };
+    if !config_changes.iter().any(sets_minimum) {
+        return Ok(Vec::new());
+    }
+    let (image, _) = image
+        .apply(config_changes, image.offset(), image.epoch())
+        .map_err(|error| ClusterError::UnknownServerError(error.to_string()))?;
+    let mut records = Vec::new();
+    for topic in image.topics() {
+        for (id, partition) in (0..).zip(&topic.partitions) {
+            // Without a leader, a replica that is being removed may be the only one that returns.
+            if partition.is_reassigning() && partition.leader.is_some() {
+                let rules = TopicRules::of(&image, topic, defaults);
+                let change = PartitionChangeBuilder::new(&image, &rules, id, partition);
+                records.extend(change.build().map(MetadataRecord::from));
+            }
+        }
+    }
+    Ok(records)
 }
 
 /// Refuses a `target` with another number of replicas than the partition has, not counting those

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use highwater_config::{ConfigType, DynamicScope, keys};
-use highwater_controller::ServerConfigRules;
+use highwater_controller::{ServerConfigRules, replication_defaults};
 use highwater_network::{ListenerKind, Proof, RequestContext};
 use highwater_replication::cluster::configs::{
     ConfigOperation, incremental_alter_configs, legacy_alter_configs,
 };
+use highwater_replication::cluster::reassign::complete_after_config_changes;
 use highwater_replication::cluster::{ConfigMap, ConfigResource, ResourceType};
 use kafka_protocol::ResponseError;
 
@@ -139,6 +140,7 @@ async fn submit(
     let count = changes.len();
     let voters = part.controller.quorum().voter_ids();
     let rules = ServerConfigRules::new(part.config.clone()).with_voters(voters);
+    let defaults = replication_defaults(&part.config.current());
     let submitted = metadata_change::submit(part, move |image| {
         let mut records = Vec::new();
         let refusals = Vec::from_iter(changes.iter().map(|change| {
@@ -155,6 +157,7 @@ async fn submit(
                 .err()
                 .map(Refusal::from)
         }));
+        records.extend(complete_after_config_changes(image, &defaults, &records)?);
         unless_validating(validate_only, Ok((records, refusals)))
     });
     let all_refused = |error| vec![Some(Refusal::from(error)); count];

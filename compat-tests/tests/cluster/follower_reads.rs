@@ -83,6 +83,48 @@ fn a_follower_outside_the_isr_sends_its_consumers_to_the_leader_unless_it_is_an_
 }
 
 #[test]
+fn a_follower_that_is_cut_off_sends_away_a_consumer_whose_fetch_session_is_idle() {
+    let options = with_racks().with_network();
+    for_highwater_cluster(&options, |cluster| {
+        cluster.create_topic(TOPIC, &[&[1, 2]], &[("min.insync.replicas", "1")]);
+        produce_all(&mut cluster.connect(1).unwrap(), TOPIC, "early");
+        wait_until_served(cluster, 2, 0);
+        let mut follower = cluster.connect(2).unwrap();
+        let mut request = from_offset(1).with_rack_id(s("r2")).with_session_epoch(0);
+        request.session_id = follower.call(11, &request).unwrap().session_id;
+        request.topics.clear();
+        let mut next_change = || {
+            request.session_epoch += 1;
+            let mut reply = follower.call(11, &request).unwrap();
+            assert_eq!(reply.error_code, code::NONE);
+            reply.responses.pop()?.partitions.pop()
+        };
+        for _ in 0..3 {
+            assert_eq!(next_change(), None);
+        }
+
+        cluster
+            .network()
+            .unwrap()
+            .partition(&[2], &[1, cluster.shape().controllers()[0]]);
+        let data = eventually(Cluster::PATIENCE, "the consumer is sent away", next_change);
+        assert_eq!(
+            (data.error_code, data.preferred_read_replica.0),
+            (code::NONE, 1)
+        );
+        let data = ask(cluster, 2, &from_offset(0).with_rack_id(s("r2")));
+        assert_eq!(
+            data.preferred_read_replica.0, 1,
+            "the record may be deleted by now"
+        );
+        assert_eq!(
+            ask(cluster, 2, &from_offset(0)).error_code,
+            code::NOT_LEADER_OR_FOLLOWER
+        );
+    });
+}
+
+#[test]
 fn a_new_high_watermark_ends_the_wait_of_every_follower() {
     for sessions in [1000, 0] {
         let options =

@@ -15,6 +15,9 @@ impl Partition {
     /// leader instead of letting it wait. It still serves the records that it has: it may be back
     /// in the ISR without knowing, and the leader would then send the consumer here again.
     ///
+    /// A follower that is cut off from the cluster cannot learn that it has left the ISR, or that
+    /// records were deleted, so it sends every consumer away.
+    ///
     /// # Errors
     /// Those of [`read`](Self::read).
     #[doc(hidden)]
@@ -24,8 +27,12 @@ impl Partition {
         client_rack: &str,
     ) -> Result<PartitionRead, PartitionError> {
         let view = self.view.load();
-        if !self.is_out_of_sync(&view) || request.fetch_offset < self.upper_bound(request.isolation)
-        {
+        let follows = view.role == RoleView::Follower && view.leader.is_some();
+        let would_wait = || request.fetch_offset >= self.upper_bound(request.isolation);
+        let sends_away = follows
+            && (self.context.is_cut_off_from(view.leader)
+                || (self.is_out_of_sync(&view) && would_wait()));
+        if !sends_away {
             return self.read(request, client_rack);
         }
         self.check_served(request.current_leader_epoch, request.leader_only)?;
@@ -41,11 +48,9 @@ impl Partition {
         })
     }
 
-    /// Whether this replica should be in the ISR, but a leader goes on without it.
+    /// Whether this replica should be in the ISR, but is not.
     fn is_out_of_sync(&self, view: &PartitionView) -> bool {
-        view.role == RoleView::Follower
-            && view.leader.is_some()
-            && !view.isr.contains(&self.context.local_broker())
+        !view.isr.contains(&self.context.local_broker())
             && !self.is_observer.load(Ordering::Relaxed)
     }
 

@@ -46,7 +46,8 @@ impl Partition {
     /// return the same and change nothing, until the partition itself changes.
     ///
     /// A follower's fetch is not idle while it could take the follower into the ISR, or bring it a
-    /// higher high watermark.
+    /// higher high watermark. A consumer's is not on a follower whose broker has no session with
+    /// the controller: time alone may show that it is cut off.
     #[doc(hidden)]
     pub fn is_idle_for(
         &self,
@@ -55,10 +56,12 @@ impl Partition {
         follower: Option<BrokerId>,
         read: &PartitionRead,
     ) -> bool {
+        let view = self.view.load();
         fetch_offset >= self.upper_bound(isolation)
-            && follower.is_none_or(|replica| {
-                read.high_watermark >= fetch_offset && self.view.load().isr.contains(&replica)
-            })
+            && match follower {
+                Some(replica) => read.high_watermark >= fetch_offset && view.isr.contains(&replica),
+                None => view.is_leader() || !self.context.is_session_expired(),
+            }
     }
 
     /// Starts to watch a partition that a fetch session skips: `on_change` is called once, when a

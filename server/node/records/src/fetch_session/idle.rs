@@ -23,8 +23,8 @@ use super::session::{Conditions, FetchSession, PartitionKey};
 
 impl FetchSession {
     /// Records that a fetch of this session has begun, at `now_ms` of the replicas' clock. A follower counts as caught
-    /// up at that time in its idle partitions, which fetches skip because they have not changed. If `conditions` (the
-    /// reader and the ACLs) differ from the last fetch's, all partitions are read again, and this returns true.
+    /// up at that time in its idle partitions, which fetches skip because they have not changed. If `conditions`
+    /// differ from the last fetch's, all partitions are read again, and this returns true.
     pub(crate) fn on_fetch(&mut self, conditions: Conditions, now_ms: i64) -> bool {
         let before = self.watching.conditions.replace(conditions);
         let is_changed = before.is_some() && before != self.watching.conditions;

@@ -118,12 +118,16 @@ pub(crate) struct Conditions {
     pub(crate) reader: u64,
     /// `None` without an authorizer.
     pub(crate) acls: Option<Acls>,
+    /// Whether a consumer reads while this broker has no session with the controller.
+    pub(crate) may_be_cut_off: bool,
 }
 
 impl PartialEq for Conditions {
     fn eq(&self, other: &Self) -> bool {
         let mut acls = self.acls.iter().zip(&other.acls);
-        self.reader == other.reader && acls.all(|(own, other)| own.is_unchanged_since(other))
+        self.reader == other.reader
+            && self.may_be_cut_off == other.may_be_cut_off
+            && acls.all(|(own, other)| own.is_unchanged_since(other))
     }
 }
 

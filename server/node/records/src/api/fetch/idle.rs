@@ -11,7 +11,7 @@ use crate::fetch_session::session::FetchSession;
 use crate::fetch_session::{Conditions, FetchContext};
 
 impl Fetch {
-    /// Tells the session of an incremental fetch that this fetch has begun. If the reader or the ACLs have changed
+    /// Tells the session of an incremental fetch that this fetch has begun. If its [`Conditions`] have changed
     /// since the last one, idle partitions may give other answers, so all become targets again.
     pub(super) fn enter_session(&mut self, context: &mut FetchContext) {
         let FetchContext::Incremental {
@@ -39,6 +39,7 @@ impl Fetch {
         let conditions = Conditions {
             reader: BuildHasherDefault::<DefaultHasher>::new().hash_one(reader),
             acls: self.part.authorizer.acls(),
+            may_be_cut_off: follower.is_none() && self.part.replicas.context().is_session_expired(),
         };
         let mut session = session.lock();
         if session.on_fetch(conditions, self.part.replicas.context().now_ms()) {

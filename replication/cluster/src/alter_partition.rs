@@ -5,6 +5,7 @@
 //!
 //! - A proposal is a compare-and-set on the partition epoch. A delayed or repeated request cannot
 //!   undo a later change.
+//! - A proposal that was refused for a fenced member stays refused when that broker returns.
 //! - No broker enters the ISR on the strength of a fetch from before its last restart.
 //!
 //! # Example
@@ -27,7 +28,7 @@ use super::brokers::check_broker_epoch;
 use super::error::ClusterError;
 use super::image::{ClusterImage, PartitionImage, TopicImage};
 use super::partition_change::PartitionChangeBuilder;
-use super::records::{MetadataRecord, NO_LEADER_CHANGE};
+use super::records::{MetadataRecord, NO_LEADER_CHANGE, PartitionChangeRecord};
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
 /// The ISR that a leader asks for.
@@ -72,8 +73,8 @@ impl From<&PartitionImage> for PartitionState {
 /// The partition after one proposal, or why the proposal was refused.
 pub type IsrProposalResult = Result<PartitionState, ClusterError>;
 
-/// Decides an AlterPartition request of the leader `broker_id`. Returns the records of the accepted
-/// changes, and a result for each proposal, in order. An error refuses the whole request.
+/// Decides an AlterPartition request of the leader `broker_id`. Returns its records,
+/// and a result for each proposal, in order. An error refuses the whole request.
 pub fn alter_partition(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,
@@ -123,7 +124,8 @@ fn decide_proposal(
         .partition(proposal.partition)
         .ok_or_else(ClusterError::unknown_topic)?;
     let rules = TopicRules::of(image, topic, defaults);
-    validate(image, &rules, topic, partition, sender, proposal)?;
+    validate(image, &rules, topic, partition, sender, proposal)
+        .inspect_err(|refusal| records.extend(make_refusal_final(image, proposal, refusal)))?;
     let builder = PartitionChangeBuilder::new(image, &rules, proposal.partition, partition)
         .election_of_topic()
         .target_isr(proposal.new_isr.iter().map(|(id, _)| *id).collect())
@@ -145,6 +147,28 @@ fn decide_proposal(
         )));
     }
     Ok(PartitionState::from(&after))
+}
+
+/// The record that raises the partition epoch, if `proposal` is refused for a broker that may
+/// become active again.
+///
+/// After INELIGIBLE_REPLICA the leader commits without that broker. But it may have sent the
+/// proposal before, in a request that timed out and is still on its way. Accepting that one later
+/// would put a replica that lacks committed records into the ISR.
+fn make_refusal_final(
+    image: &ClusterImage,
+    proposal: &IsrProposal,
+    refusal: &ClusterError,
+) -> Option<MetadataRecord> {
+    let may_pass_later = matches!(refusal, ClusterError::IneligibleReplica(_))
+        && proposal.new_isr.iter().any(|(id, _)| !image.is_active(*id));
+    may_pass_later.then(|| {
+        MetadataRecord::from(PartitionChangeRecord {
+            topic_id: proposal.topic_id.0,
+            partition_id: proposal.partition,
+            ..PartitionChangeRecord::default()
+        })
+    })
 }
 
 /// Refuses an ISR proposal that is out of date or breaks a rule. The checks are in Kafka's order,

@@ -179,11 +179,12 @@ fn who_is_not_in_service_or_was_restarted_cannot_enter_the_isr() {
     // 31, 33.
     let image = set_isr(&cluster(), &[1, 2]);
     let ineligible = |image: &ClusterImage, proposal: IsrProposal| {
-        let refused = refusal(image, 1, proposal);
+        let (after, results) = send(image, 1, &[proposal]);
         assert!(
-            matches!(refused, ClusterError::IneligibleReplica(_)),
-            "{refused:?}"
+            matches!(results[0], Err(ClusterError::IneligibleReplica(_))),
+            "{results:?}"
         );
+        assert_eq!(partition(&after).isr, partition(image).isr);
     };
     let fenced = fence(&image, 3);
     ineligible(&fenced, proposal(&fenced, &[1, 2, 3]));
@@ -202,6 +203,20 @@ fn who_is_not_in_service_or_was_restarted_cannot_enter_the_isr() {
     let gone = super::super::broker_changes::unregister_broker(&image, &RULES, BrokerId(3));
     let gone = apply(&image, &gone.expect("registered"));
     ineligible(&gone, proposal(&gone, &[1, 2, 3]));
+}
+
+#[test]
+fn a_proposal_that_was_refused_for_a_fenced_broker_stays_refused() {
+    let fenced = fence(&cluster(), 3);
+    let first = proposal(&fenced, &[1, 2, 3]);
+    let (refused, _) = send(&fenced, 1, std::slice::from_ref(&first));
+    let returned = unfence(&refused, 3);
+    let late = refusal(&returned, 1, first);
+    assert!(
+        matches!(late, ClusterError::InvalidUpdateVersion(_)),
+        "{late:?}"
+    );
+    assert_eq!(state(&set_isr(&returned, &[1, 2, 3])).0, [1, 2, 3]);
 }
 
 #[test]

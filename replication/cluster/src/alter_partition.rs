@@ -162,12 +162,15 @@ fn make_refusal_final(
 ) -> Option<MetadataRecord> {
     let may_pass_later = matches!(refusal, ClusterError::IneligibleReplica(_))
         && proposal.new_isr.iter().any(|(id, _)| !image.is_active(*id));
-    may_pass_later.then(|| {
-        MetadataRecord::from(PartitionChangeRecord {
-            topic_id: proposal.topic_id.0,
-            partition_id: proposal.partition,
-            ..PartitionChangeRecord::default()
-        })
+    may_pass_later.then(|| outdate_proposals(proposal.topic_id, proposal.partition))
+}
+
+/// A change that only raises the partition epoch, so that all earlier proposals are refused.
+pub(super) fn outdate_proposals(topic_id: TopicId, partition: i32) -> MetadataRecord {
+    MetadataRecord::from(PartitionChangeRecord {
+        topic_id: topic_id.0,
+        partition_id: partition,
+        ..PartitionChangeRecord::default()
     })
 }
 

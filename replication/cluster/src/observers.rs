@@ -6,6 +6,7 @@
 
 use highwater_types::BrokerId;
 
+use super::alter_partition::outdate_proposals;
 use super::error::ClusterError;
 use super::image::{ClusterImage, PartitionImage, TopicImage};
 use super::partition_change::PartitionChangeBuilder;
@@ -52,10 +53,9 @@ pub(super) fn become_observers(
     observers: Vec<BrokerId>,
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
     check_observers(image, &observers)?;
-    let rules = TopicRules {
-        observers,
-        ..TopicRules::of(image, topic, &ReplicationDefaults::default())
-    };
+    let mut rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
+    let mut former = std::mem::replace(&mut rules.observers, observers);
+    former.retain(|id| !rules.is_observer(*id));
     let mut records = Vec::new();
     for (index, partition) in topic.partitions.iter().enumerate() {
         let counts = |id: &BrokerId| rules.is_observer(*id);
@@ -65,6 +65,10 @@ pub(super) fn become_observers(
             ..
         } = &**partition;
         if !isr.iter().chain(elr).any(counts) {
+            // A proposal that was refused for an observer may arrive again, when that replica has fallen behind.
+            if partition.replicas.iter().any(|id| former.contains(id)) {
+                records.push(outdate_proposals(topic.id, index as i32));
+            }
             continue;
         }
         let stay: Vec<BrokerId> = isr.iter().filter(|id| !counts(id)).copied().collect();

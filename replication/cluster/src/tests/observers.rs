@@ -93,7 +93,8 @@ fn a_replica_that_becomes_an_observer_leaves_isr_and_leadership() {
     assert_eq!(balanced, (vec![], false));
     // It votes again once it is none any more, by way of the ISR.
     let back = set_observers(&after, "").expect("allowed");
-    assert_eq!(state(&back), state(&after));
+    // The partition epoch rises, so that no proposal from its time as an observer is accepted.
+    assert_eq!(state(&back), (vec![2, 3], vec![], vec![], 2, 1, 2));
     assert_eq!(
         state(&super::alter_partition::set_isr(&back, &[1, 2, 3])).0,
         [1, 2, 3]

@@ -4,10 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_client::{Client, ClientConfig, ClientError};
-use kafka_protocol::messages::IncrementalAlterConfigsRequest;
+use kafka_protocol::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
 use kafka_protocol::messages::create_topics_request::CreatableTopicConfig;
 use kafka_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
+};
+use kafka_protocol::messages::{
+    AlterPartitionReassignmentsRequest, BrokerId, IncrementalAlterConfigsRequest, TopicName,
 };
 use simulation_machine::disk::Disk;
 use simulation_machine::network::{Interface, Network};
@@ -93,6 +98,20 @@ pub(crate) fn with_shipped_cleanup(
             .with_value(Some(value.into()))
     });
     own.into_iter().chain(shipped).collect()
+}
+
+pub(crate) fn reassign(
+    topic: &str,
+    index: i32,
+    replicas: &[BrokerId],
+) -> AlterPartitionReassignmentsRequest {
+    let partition = ReassignablePartition::default()
+        .with_partition_index(index)
+        .with_replicas(Some(replicas.to_vec()));
+    let topic = ReassignableTopic::default()
+        .with_name(TopicName(topic.to_owned().into()))
+        .with_partitions(vec![partition]);
+    AlterPartitionReassignmentsRequest::default().with_topics(vec![topic])
 }
 
 pub(crate) fn set_max_connections(value: i32) -> IncrementalAlterConfigsRequest {

@@ -82,6 +82,12 @@ impl Cluster {
         self.quorum.voters().into_iter().collect()
     }
 
+    /// Whether the quorum has a majority without these nodes.
+    pub(crate) fn can_spare(&self, ids: &[i32]) -> bool {
+        let voters = self.voters();
+        2 * ids.iter().filter(|id| voters.contains(id)).count() < voters.len()
+    }
+
     /// Why the cluster is not whole; `None` when it is.
     pub(crate) fn unhealthy(&self) -> Option<String> {
         self.observer

@@ -142,6 +142,10 @@ impl Plan {
         self.seed % 4 == 1 && !self.grows
     }
 
+    pub(crate) fn has_diverging_logs(&self) -> bool {
+        self.seed % 4 == 2 && !self.grows
+    }
+
     pub(crate) fn has_tight_fetches(&self) -> bool {
         has_tight_fetches(self.seed)
     }

@@ -12,9 +12,12 @@ const RECORDS: i64 = 4;
 
 /// Begins and ends with a whole cluster.
 pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
-    let voters = cluster.voters();
-    let may_be_down = |id: &i32| voters.len() >= 3 || !voters.contains(id);
-    let mut brokers = Vec::from_iter(cluster.plan.brokers().filter(may_be_down));
+    let mut brokers = Vec::from_iter(
+        cluster
+            .plan
+            .brokers()
+            .filter(|id| cluster.can_spare(&[*id])),
+    );
     rng.shuffle(&mut brokers);
     let [leader, follower, ..] = brokers[..] else {
         return;

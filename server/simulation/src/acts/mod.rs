@@ -3,6 +3,7 @@
 
 pub(crate) mod clone;
 pub(crate) mod deleted_records;
+pub(crate) mod divergence;
 pub(crate) mod everyday;
 pub(crate) mod fairness;
 pub(crate) mod few_descriptors;

@@ -4,11 +4,13 @@ use std::fmt::Display;
 
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::record_batch::RecordBatchBuilder;
-use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::create_topics_request::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
+};
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
-    CreateTopicsRequest, DeleteTopicsRequest, ProduceRequest, TopicName,
+    BrokerId, CreateTopicsRequest, DeleteTopicsRequest, ProduceRequest, TopicName,
 };
 use kafka_protocol::protocol::Request;
 use uuid::Uuid;
@@ -24,6 +26,16 @@ pub(super) fn config(name: &'static str, value: &'static str) -> CreatableTopicC
     CreatableTopicConfig::default()
         .with_name(name.into())
         .with_value(Some(value.into()))
+}
+
+/// A topic with one partition, which the first of `replicas` leads.
+pub(super) fn topic_on(replicas: &[i32]) -> CreatableTopic {
+    let assignment = CreatableReplicaAssignment::default()
+        .with_broker_ids(replicas.iter().copied().map(BrokerId).collect());
+    CreatableTopic::default()
+        .with_num_partitions(-1)
+        .with_replication_factor(-1)
+        .with_assignments(vec![assignment])
 }
 
 /// Returns the topic's id once some node has it in its metadata.
@@ -79,6 +91,14 @@ pub(super) fn ask_broker<R: Request>(cluster: &Cluster, request: &R) -> Option<R
 pub(super) fn produce(topic_id: Uuid, bytes: usize, acks: i16) -> ProduceRequest {
     let mut batch = RecordBatchBuilder::new();
     batch.append(highwater_host::clock::now_ms(), None, Some(&vec![1; bytes]));
+    produce_batch(topic_id, batch, acks)
+}
+
+pub(super) fn produce_batch(
+    topic_id: Uuid,
+    batch: RecordBatchBuilder,
+    acks: i16,
+) -> ProduceRequest {
     let partition = PartitionProduceData::default()
         .with_records(Some(batch.build().expect("one record fits into a batch")));
     let topic = TopicProduceData::default()

@@ -5,12 +5,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use highwater_storage::log_manager::QUORUM_LOG;
-use kafka_protocol::messages::alter_partition_reassignments_request::{
-    ReassignablePartition, ReassignableTopic,
-};
-use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest, TopicName,
-};
+use kafka_protocol::messages::{BrokerId, ElectLeadersRequest};
 use simulation_machine::network::LinkFault;
 use simulation_machine::now_ms;
 
@@ -18,7 +13,7 @@ use super::disk::remove_files;
 use super::network::{both_ways, others, with_link_fault};
 use super::process::{crash, power_cycle, stop_or_kill};
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
-use crate::admin::{change_metadata, with_controller};
+use crate::admin::{change_metadata, reassign, with_controller};
 use crate::exposure::Loss;
 use crate::plan::{ip, one_of};
 use crate::settings::Timing;
@@ -152,12 +147,6 @@ pub(super) fn absence_ms() -> u64 {
     patience_ms() + 9000
 }
 
-/// Whether the quorum has a majority without these nodes.
-pub(super) fn is_spare(stage: &Stage<'_>, ids: &[i32]) -> bool {
-    let voters = stage.cluster.voters();
-    2 * ids.iter().filter(|id| voters.contains(id)).count() < voters.len()
-}
-
 /// The node is down or frozen while `during` runs.
 pub(super) fn stay_away(
     stage: &Stage<'_>,
@@ -181,7 +170,9 @@ pub(super) fn stay_away(
 /// A broker is down or frozen until the others have removed tombstones and markers that it has not seen. While it copies
 /// their logs anew, it may crash, or another broker may.
 pub(super) fn missed_removals(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
-    let node = stage.claim(rng, |node| node.is_broker && is_spare(stage, &[node.id]))?;
+    let node = stage.claim(rng, |node| {
+        node.is_broker && stage.cluster.can_spare(&[node.id])
+    })?;
     wait(BEFORE_ABSENCE_MS);
     let id = node.plan.id;
     announce("missed removals", format_args!("node {id} is away"));
@@ -237,20 +228,6 @@ pub(super) fn leader_flaps(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         });
     });
     Some(())
-}
-
-pub(super) fn reassign(
-    topic: &str,
-    index: i32,
-    replicas: &[BrokerId],
-) -> AlterPartitionReassignmentsRequest {
-    let partition = ReassignablePartition::default()
-        .with_partition_index(index)
-        .with_replicas(Some(replicas.to_vec()));
-    let topic = ReassignableTopic::default()
-        .with_name(TopicName(topic.to_owned().into()))
-        .with_partitions(vec![partition]);
-    AlterPartitionReassignmentsRequest::default().with_topics(vec![topic])
 }
 
 /// The brokers go down one by one and come back in any order, so that the eligible leader replicas

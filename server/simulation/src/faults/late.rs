@@ -8,12 +8,12 @@ use kafka_protocol::messages::{ApiKey, BrokerId, ElectLeadersRequest};
 use simulation_machine::network::{Held, LinkFault, Trap};
 use simulation_machine::now_ms;
 
-use super::aimed::{leader_flaps, reassign};
+use super::aimed::leader_flaps;
 use super::disk::remove_files;
 use super::network::{both_ways, others, with_link_fault};
 use super::process::{power_cycle, stop_or_kill};
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
-use crate::admin::with_controller;
+use crate::admin::{reassign, with_controller};
 use crate::exposure::Loss;
 use crate::load::FLAPPING_TOPIC;
 use crate::plan::{CLIENT_PORT, CONTROLLER_PORT, ip, one_of};

@@ -15,6 +15,7 @@ use simulation_machine::now_ms;
 
 use super::files;
 use super::judges::excuses::{Candidate, Damage, Election, Excuse, Missing};
+use super::judges::min_isr;
 use super::judges::rules::Rules;
 use super::sample::{Contents, ReplicaSample};
 use crate::exposure::{Exposure, Loss};
@@ -255,7 +256,7 @@ impl Copies {
             return;
         };
         let rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
-        let min_isr = rules.effective_min_isr(&state.replicas);
+        let min_isr = min_isr::promised(&rules, state);
         self.promised_copies = self.promised_copies.min(min_isr);
         let setting = |key| image.topic_configs(&topic.name)?.get(key);
         self.is_flushed = setting("flush.messages").is_some_and(|value| &**value == "1");

@@ -16,6 +16,7 @@ use super::files;
 use super::judges::committed::Committed;
 use super::judges::leadership::LeadershipHistory;
 use super::judges::metadata::MetadataHistory;
+use super::judges::min_isr;
 use super::judges::removals::{Look, Removals};
 use super::judges::replica::{self, Kept, Step};
 use super::judges::rules::Rules;
@@ -204,7 +205,9 @@ impl PartitionHistory {
         let min_isr = image.filter(|_| sample.view.is_leader()).and_then(|image| {
             let topic = image.topic_by_id(self.topic_id)?;
             let rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
-            Some(rules.effective_min_isr(&sample.view.replicas))
+            let promised = min_isr::promised(&rules, topic.partition(self.name.partition)?);
+            // A replica learns that a reassignment has completed before its node publishes that image.
+            Some(promised.min(rules.effective_min_isr(&sample.view.replicas)))
         });
         // An unclean election may give up a log whose disk is away.
         let has_begun_anew = sample.status.recovered_end_offset == 0 && self.committed.has_branches;

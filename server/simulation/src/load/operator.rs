@@ -66,7 +66,7 @@ async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i3
             >= context
                 .topic(name)
                 .map_or(DEFAULT_MIN_INSYNC_REPLICAS, |topic| {
-                    topic.min_insync_replicas
+                    topic.min_insync_replicas.min(topic.replicas)
                 });
         let topics = metadata
             .topics

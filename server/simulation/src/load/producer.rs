@@ -1,4 +1,4 @@
-//! A producer. Idempotent batches are retried until they are acknowledged; all others are sent once.
+//! A producer. Idempotent batches are retried until they are acknowledged or their epoch ends; all others are sent once.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use super::context::{Context, enforce};
 use super::topics::{Partition, PartitionId, Topic};
 use crate::history::{Answer, Record, RecordId, Sequence};
 use crate::plan::{Weights, one_of};
-use crate::story;
+use crate::story::{self, Kind};
 
 const ACKS_ALL: i16 = -1;
 /// As many batches as a broker remembers of a producer.
@@ -57,6 +57,16 @@ struct Queue {
     is_retried: bool,
 }
 
+impl Queue {
+    /// Gives up the pending batches, and begins again at sequence 0 (KIP-360).
+    fn bump_epoch(&mut self) {
+        *self = Queue {
+            epoch: self.epoch + 1,
+            ..Queue::default()
+        };
+    }
+}
+
 pub(super) struct Producer {
     pub(super) client: Client,
     id: Option<i64>,
@@ -87,6 +97,7 @@ impl Producer {
                 Compression::Zstd,
             ],
         );
+        let operations_per_epoch = one_of(rng, &[4, 12, 100]);
         // Some keep writing to a deposed leader.
         self.client.metadata_min_age_ms = one_of(rng, &[500, 500, 6000]);
         loop {
@@ -95,6 +106,11 @@ impl Producer {
                 0 => Operation::Idempotent,
                 _ => operations.pick(&mut self.client.rng),
             };
+            // As a client does when one of its batches expires.
+            if self.client.rng.u32(..operations_per_epoch) == 0 {
+                self.queues.values_mut().for_each(Queue::bump_epoch);
+                story::count(Kind::Operation, "bump producer epoch");
+            }
             let mut partitions = self.client.led_partitions().await;
             if let Some(first) = self.client.rng.choice(&partitions).cloned() {
                 partitions.retain(|other| other.leader == first.leader);
@@ -273,11 +289,7 @@ impl Producer {
                         history.on_out_of_order(sequence, answer, lost)
                     }
                 });
-                // KIP-360: go on in a new epoch.
-                *queue = Queue {
-                    epoch: queue.epoch + 1,
-                    ..Queue::default()
-                };
+                queue.bump_epoch();
             }
             Err(failure) => {
                 expect_retriable(failure, format_args!("produce to {partition}, {answer}"))

@@ -8,8 +8,6 @@ use std::time::Duration;
 use fastrand::Rng;
 use futures_util::future::join_all;
 use highwater_client::{Client, ClientConfig};
-use kafka_protocol::messages::BrokerId;
-use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use simulation_machine::now_ms;
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;
@@ -21,7 +19,7 @@ use crate::plan::{CLIENT_PORT, CLIENTS, ip};
 use crate::story::{self, Kind};
 
 /// With one partition each, since the partitions of a topic begin with the same number of replicas.
-const TOPICS: [&str; 4] = ["bystander0", "bystander1", "bystander2", "bystander3"];
+pub(super) const TOPICS: [&str; 4] = ["bystander0", "bystander1", "bystander2", "bystander3"];
 /// The longest that a write may take, with its retries, in a partition that has no replica on the event's node.
 const MAX_PAUSE_MS: u64 = 3000;
 /// The same in a partition that has one.
@@ -55,16 +53,21 @@ impl<'a> Bystander<'a> {
         brokers.sort_by_key(|id| Some(*id) != struck);
         let [a, b, c] = *brokers.first_chunk().expect("a plan has three brokers");
         let partitions = vec![vec![a, b, c], vec![b, c, a], vec![c, a, b], vec![b, c]];
-        let mut configs = vec![config("min.insync.replicas", "2")];
+        Self::on(cluster, struck, partitions, "2", rng)
+    }
+
+    /// Creates partitions with these replicas.
+    pub(super) fn on(
+        cluster: &'a Cluster,
+        struck: Option<i32>,
+        partitions: Vec<Vec<i32>>,
+        min_isr: &'static str,
+        rng: &mut Rng,
+    ) -> Self {
+        let mut configs = vec![config("min.insync.replicas", min_isr)];
         configs.extend((rng.u8(..3) == 0).then(|| config("flush.messages", "1")));
         let create = |(name, replicas): (_, &Vec<i32>)| {
-            let assignment = CreatableReplicaAssignment::default()
-                .with_broker_ids(replicas.iter().copied().map(BrokerId).collect());
-            let topic = CreatableTopic::default()
-                .with_num_partitions(-1)
-                .with_replication_factor(-1)
-                .with_assignments(vec![assignment])
-                .with_configs(configs.clone());
+            let topic = requests::topic_on(replicas).with_configs(configs.clone());
             requests::create_topic(cluster, name, topic)
         };
         let topic_ids = TOPICS.into_iter().zip(&partitions).map(create).collect();

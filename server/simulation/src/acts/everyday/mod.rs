@@ -4,6 +4,7 @@
 mod bystander;
 mod catch_up;
 mod disks;
+mod reassignment;
 
 use std::fmt;
 use std::thread::sleep;
@@ -37,6 +38,8 @@ pub(crate) enum Event {
     CatchUpBySnapshot,
     /// After a fail-over, a follower with a slow or nearly full disk cuts the end off a large segment
     Truncation,
+    /// Partitions with fewer replicas than min.insync.replicas move to other brokers
+    Reassignment,
 }
 
 impl Event {
@@ -73,6 +76,7 @@ pub(crate) fn play(cluster: &Cluster, event: Event, rng: &mut Rng) {
         Event::CatchUp => catch_up::by_entries(cluster, rng),
         Event::CatchUpBySnapshot => catch_up::by_snapshot(cluster, rng),
         Event::Truncation => disks::truncation(cluster, rng),
+        Event::Reassignment => reassignment::below_min_isr(cluster, rng),
     }
     cluster.wait_until_whole();
 }
@@ -117,9 +121,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_event_has_its_turn_within_66_seeds() {
+    fn each_event_has_its_turn_within_77_seeds() {
         assert_eq!(
-            Vec::from_iter((0..66).filter_map(Event::of_seed)),
+            Vec::from_iter((0..77).filter_map(Event::of_seed)),
             Event::value_variants()
         );
     }

@@ -15,7 +15,7 @@ pub(crate) use self::table::TABLE_TOPIC;
 use self::table::Table;
 use self::writer::Writer;
 use super::FAULTS;
-use super::aimed::{ambush, is_spare, patience_ms, stay_away};
+use super::aimed::{ambush, patience_ms, stay_away};
 use super::disk::remove_files;
 use super::files::remove_segments;
 use super::process::{power_cycle, stop_or_kill};
@@ -60,7 +60,7 @@ pub(super) fn play(stage: &Stage<'_>, rng: &mut Rng) {
     let cluster = stage.cluster;
     let mut replicas = Vec::from_iter(cluster.plan.brokers());
     rng.shuffle(&mut replicas);
-    replicas.sort_by_key(|id| !is_spare(stage, &[*id]));
+    replicas.sort_by_key(|id| !stage.cluster.can_spare(&[*id]));
     replicas.truncate(one_of(rng, &[2, 3]));
     replicas.reverse();
     let (table, is_done) = (
@@ -113,7 +113,9 @@ fn wait_for_progress(table: &Table<'_>, rng: &mut Rng) {
 
 /// The replica is away until its leader has stopped waiting for it, and has removed tombstones or markers.
 fn misses_removals(stage: &Stage<'_>, table: &Table<'_>, id: i32, rng: &mut Rng) -> Option<()> {
-    let node = stage.claim_node(id).filter(|_| is_spare(stage, &[id]))?;
+    let node = stage
+        .claim_node(id)
+        .filter(|_| stage.cluster.can_spare(&[id]))?;
     announce("removals past a copy", format_args!("node {id} is away"));
     let removals = || table.log(table.leader()?, Log::removals);
     stay_away(stage, &node, rng, || {
@@ -144,7 +146,7 @@ fn leader_changes(stage: &Stage<'_>, table: &Table<'_>, _: i32, rng: &mut Rng) -
 /// The other replicas go down, until this one leads if the topic allows that.
 fn is_left_alone(stage: &Stage<'_>, table: &Table<'_>, id: i32, rng: &mut Rng) -> Option<()> {
     let others = Vec::from_iter(table.replicas.iter().copied().filter(|other| *other != id));
-    is_spare(stage, &others).then_some(())?;
+    stage.cluster.can_spare(&others).then_some(())?;
     announce("copy left alone", format_args!("node {id}"));
     let nodes = Vec::from_iter(others.iter().filter_map(|id| stage.claim_node(*id)));
     nodes.iter().for_each(|node| stop_or_kill(node, rng));

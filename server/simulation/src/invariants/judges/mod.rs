@@ -6,6 +6,7 @@ pub(super) mod excuses;
 pub(super) mod health;
 pub(super) mod leadership;
 pub(super) mod metadata;
+pub(super) mod min_isr;
 pub(super) mod quorum;
 pub(super) mod removals;
 pub(super) mod replica;

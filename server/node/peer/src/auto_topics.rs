@@ -208,11 +208,7 @@ impl AutoTopicCreation {
             tracing::warn!(topics = ?names, %error, "automatic topic creation failed");
             Vec::new()
         });
-        for result in &results {
-            log_result(result);
-            let (reason, now) = (refusal(result), clock::now());
-            (self.refusals.lock()).note(&result.name, reason.as_deref(), now, REFUSAL_REST);
-        }
+        results.iter().for_each(log_result);
         results.retain(|result| refusal(result).is_none());
         self.until_arrived(&results, deadline).await;
         let mut in_flight = self.in_flight.lock();
@@ -341,7 +337,12 @@ impl AutoTopicCreation {
         let request = CreateTopicsRequest::default()
             .with_topics(topics)
             .with_timeout_ms(TIMEOUT_MS);
-        Ok(self.channel.call(&request).await?.topics)
+        let results = self.channel.call(&request).await?.topics;
+        for result in &results {
+            let (reason, now) = (refusal(result), clock::now());
+            (self.refusals.lock()).note(&result.name, reason.as_deref(), now, REFUSAL_REST);
+        }
+        Ok(results)
     }
 }
 

@@ -11,9 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_cluster::topic_rules::{ReplicationDefaults, TopicRules};
+use highwater_cluster::topic_rules::ReplicationDefaults;
 use highwater_cluster::{ClusterImage, PartitionImage};
 use highwater_controller::replication_defaults;
+use highwater_diagnosis::outages::Trouble;
 use highwater_host::clock;
 use highwater_storage::BrokerId;
 use kafka_protocol::messages::ApiVersionsRequest;
@@ -23,6 +24,7 @@ use tokio::time::Instant;
 use crate::caller::Caller;
 use crate::failure::Result;
 use crate::metadata::{is_hidden, matching};
+use crate::outages::{of_topic, silence_limit};
 
 /// Time for a broker to answer a ping. It includes TLS and the login, which take several round trips.
 pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(3);
@@ -30,8 +32,6 @@ pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(3);
 const SLOW: Duration = Duration::from_millis(500);
 /// How long other calls rely on the last pings. An open page renews them sooner.
 const PINGS_LIFETIME: Duration = Duration::from_secs(6);
-/// A broker hears from an idle controller twice a second, however short `controller.quorum.fetch.timeout.ms` is.
-const MIN_SILENCE: Duration = Duration::from_secs(2);
 /// Partitions that one sentence names.
 const MAX_NAMED: usize = 3;
 
@@ -90,8 +90,7 @@ impl Health {
     fn with(caller: &Caller<'_>, round_trips: Arc<RoundTrips>) -> Self {
         let node = &caller.console.node;
         let (quorum, config) = (node.controller.quorum(), node.config.current());
-        let limit = config.controller_quorum_fetch_timeout_ms.unsigned_abs();
-        let limit = Duration::from_millis(limit.into()).max(MIN_SILENCE);
+        let limit = silence_limit(&config);
         let age = quorum.silence();
         let controller = quorum
             .leader_id()
@@ -171,32 +170,17 @@ impl Health {
         let mut troubled: BTreeMap<Trouble, (usize, Vec<String>)> = BTreeMap::new();
         // Users' own topics are named first.
         let hidden = image.topics().filter(|topic| is_hidden(topic));
+        let is_silent = |broker| self.no_answer(broker).is_some();
         for topic in matching(image, "", false).chain(hidden) {
-            let rules = std::cell::LazyCell::new(|| TopicRules::of(image, topic, defaults));
-            for (number, partition) in topic.partitions.iter().enumerate() {
-                let is_missed = |id: &BrokerId| {
-                    !partition.isr.contains(id)
-                        && !partition.adding_replicas.contains(id)
-                        && !rules.is_observer(*id)
-                };
-                let trouble = match partition.leader {
-                    None => Trouble::NoLeader,
-                    Some(leader) if self.no_answer(leader).is_some() => Trouble::SilentLeader,
-                    _ if !partition.replicas.iter().any(is_missed) => continue,
-                    _ if partition.isr.len() < rules.effective_min_isr(&partition.replicas) => {
-                        Trouble::UnderMinIsr
-                    }
-                    _ => Trouble::UnderReplicated,
-                };
-                let (count, names) = troubled.entry(trouble).or_default();
-                *count += 1;
-                if names.len() < MAX_NAMED {
-                    names.push(format!("{}-{number}", topic.name));
-                }
+            for outage in of_topic(image, topic, defaults, None, &is_silent) {
+                let (count, names) = troubled.entry(outage.trouble).or_default();
+                *count += outage.count;
+                let named = outage.partitions.iter().take(MAX_NAMED - names.len());
+                names.extend(named.map(|number| format!("{}-{number}", topic.name)));
             }
         }
         problems.extend(troubled.into_iter().map(|(trouble, (count, names))| {
-            let (level, what) = trouble.describe();
+            let (level, what) = describe(trouble);
             let more = match count - names.len() {
                 0 => String::new(),
                 more => format!(" and {more} more"),
@@ -212,23 +196,12 @@ type Level = &'static str;
 const BAD: Level = "bad";
 const WARN: Level = "warn";
 
-/// The worst that is wrong with a partition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Trouble {
-    NoLeader,
-    SilentLeader,
-    UnderMinIsr,
-    UnderReplicated,
-}
-
-impl Trouble {
-    fn describe(self) -> (Level, &'static str) {
-        match self {
-            Self::NoLeader => (BAD, "Without a leader, so neither written nor read"),
-            Self::SilentLeader => (BAD, "Led by an unreachable broker"),
-            Self::UnderMinIsr => (BAD, "Below min.insync.replicas, so acks=all is refused"),
-            Self::UnderReplicated => (WARN, "With a replica out of sync"),
-        }
+fn describe(trouble: Trouble) -> (Level, &'static str) {
+    match trouble {
+        Trouble::NoLeader => (BAD, "Without a leader, so neither written nor read"),
+        Trouble::SilentLeader => (BAD, "Led by an unreachable broker"),
+        Trouble::UnderMinIsr => (BAD, "Below min.insync.replicas, so acks=all is refused"),
+        Trouble::UnderReplicated => (WARN, "With a replica out of sync"),
     }
 }
 

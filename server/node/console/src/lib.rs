@@ -21,6 +21,7 @@ pub mod lag;
 mod memory;
 mod metadata;
 pub mod offsets;
+mod outages;
 mod overview;
 mod peers;
 mod records;
@@ -49,6 +50,8 @@ use self::caller::{ACTION_TIMEOUT, Caller, OVERVIEW_TIMEOUT};
 #[doc(hidden)]
 pub use self::memory::MemoryUse;
 pub use self::metadata::address;
+#[doc(hidden)]
+pub use self::outages::outages;
 pub use self::peers::Peers;
 #[doc(hidden)]
 pub use self::schemas::{ChosenSchema, Decode, Decoded, NamedSchema, Schemas};

@@ -59,6 +59,8 @@ pub enum Symptom {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Cause {
+    NoController,
+    NoLeader,
     UnknownTopic,
     MisspeltTopic,
     MissingAcl,
@@ -96,9 +98,19 @@ pub enum Cause {
 }
 
 impl Cause {
+    /// Whether the cluster is at fault, and no client.
+    pub fn is_outage(self) -> bool {
+        matches!(
+            self,
+            Self::NoController | Self::NoLeader | Self::TooFewReplicas
+        )
+    }
+
     /// A few words that reveal nothing of the client.
     pub fn title(self) -> &'static str {
         match self {
+            Self::NoController => "Brokers have no active controller",
+            Self::NoLeader => "Partitions have no leader",
             Self::UnknownTopic => "A client asks for a topic that does not exist",
             Self::MisspeltTopic => "A topic was probably created by a misspelling",
             Self::MissingAcl => "A client lacks an ACL",

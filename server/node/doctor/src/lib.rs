@@ -19,6 +19,7 @@ mod cluster;
 mod facts;
 mod finding;
 mod groups;
+mod outages;
 mod rules;
 mod scope;
 mod words;
@@ -42,7 +43,7 @@ const MAX_REMARKS: usize = 5;
 /// The conclusions about one [`Scope`].
 #[derive(Debug, Default)]
 pub struct Examination {
-    /// Those that [count](Severity::counts): first the problems, then the notes.
+    /// Those that [count](Severity::counts): first the outages, then the other problems, then the notes.
     pub findings: Vec<Finding>,
     /// The others.
     pub remarks: Vec<Finding>,
@@ -67,7 +68,7 @@ pub fn examine(reports: &[Report], scope: &Scope) -> Examination {
     let (findings, others): (Vec<_>, Vec<_>) =
         (without_crowds(&findings).into_iter()).partition(|it| scope.includes(it, reports));
     Examination {
-        findings,
+        findings: outages::put_first(findings),
         remarks,
         has_others: !others.is_empty(),
     }
@@ -77,6 +78,7 @@ fn apply_rules(reports: &[Report]) -> Vec<Finding> {
     let cluster = Cluster::of(reports);
     let mut findings = groups::findings(&cluster);
     findings.extend(rules::findings(&cluster));
+    findings.extend(outages::findings(reports, &findings));
     for finding in &mut findings {
         for text in [&mut finding.who, &mut finding.observed, &mut finding.change] {
             *text = printable(text).into_owned();

@@ -1,11 +1,12 @@
 //! Selects the findings that concern a group or a topic.
 
+use highwater_diagnosis::outages::{GROUPS_TOPIC, Trouble};
 use highwater_diagnosis::text::clip;
 use highwater_diagnosis::{Query, Report};
 use serde::Deserialize;
 
 use crate::cluster::topics_of;
-use crate::{Cause, Finding, Symptom};
+use crate::{Cause, Finding, Symptom, outages};
 
 /// What a user asks about. The default is everything.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -24,6 +25,7 @@ impl Scope {
             reads_masks: true,
             reads_keyed_masks: true,
             with_clients: false,
+            only_outages_of: None,
         }
     }
 
@@ -44,6 +46,20 @@ impl Scope {
         {
             return true;
         }
+        if finding.cause.is_outage() {
+            match finding.about.topic.as_deref() {
+                None => return true,
+                Some(GROUPS_TOPIC) if self.group.is_some() => {
+                    return outages::of_topics(reports).iter().any(|outage| {
+                        outage.group == self.group
+                            && (outage.trouble == Trouble::NoLeader)
+                                == (finding.cause == Cause::NoLeader)
+                    });
+                }
+                Some(topic) if outages::coordinated_by(topic).is_some() => return true,
+                Some(_) => {}
+            }
+        }
         let reads = |group: &String, topic: &String| {
             let mut groups = reports.iter().flat_map(|report| &report.groups.groups);
             groups.any(|it| it.id == *group && topics_of(it).any(|it| it == topic))
@@ -53,7 +69,7 @@ impl Scope {
         let has_group = |wanted| match (group, topic) {
             (Some(group), _) => *group == wanted,
             (None, Some(topic)) => {
-                finding.symptom == Symptom::NoRecords
+                (finding.symptom == Symptom::NoRecords || finding.cause.is_outage())
                     && (reads(&wanted, topic)
                         || lookalike(topic).is_some_and(|it| reads(&wanted, it)))
             }

@@ -14,6 +14,7 @@
 mod event;
 pub mod groups;
 mod mask;
+pub mod outages;
 mod recent;
 mod refusal;
 mod report;

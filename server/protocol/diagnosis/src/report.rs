@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::event::{ANONYMOUS, About, Client, Event, RECENT_MS, What};
 use crate::groups::GroupsReport;
 use crate::mask::MaskKey;
+use crate::outages::Outages;
 use crate::text::is_clipped;
 use crate::traffic::Traffic;
 use crate::transport::known_items;
@@ -41,6 +42,8 @@ pub struct Report {
     pub traffic: Option<Traffic>,
     /// For topics that the broker has tried to create on demand, the controller's reason against it.
     pub uncreatable: BTreeMap<String, String>,
+    /// `None` from a broker of release 0.1.24 or earlier.
+    pub outages: Option<Outages>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -238,6 +241,9 @@ impl Report {
         self.groups.restrict(viewer);
         if let Some(traffic) = &mut self.traffic {
             traffic.restrict(viewer);
+        }
+        if let Some(outages) = &mut self.outages {
+            outages.restrict(viewer);
         }
         (self.uncreatable).retain(|name, _| viewer.sees_all(&About::topic(name)));
     }

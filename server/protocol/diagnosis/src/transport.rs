@@ -2,6 +2,8 @@
 //!
 //! So ApiVersions lists nothing new, and a broker that does not know the field ignores it.
 
+use std::collections::BTreeSet;
+
 use highwater_wire::kafka_names::error_text;
 use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, FetchRequest};
 use serde::de::DeserializeOwned;
@@ -27,6 +29,8 @@ pub struct Query {
     pub reads_keyed_masks: bool,
     /// Whether to list the connected clients. No rule needs them.
     pub with_clients: bool,
+    /// Asks for nothing but the outages of the quorum and of these topics, which is cheap enough to repeat.
+    pub only_outages_of: Option<BTreeSet<String>>,
 }
 
 /// Why a response has no report.

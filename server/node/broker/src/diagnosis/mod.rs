@@ -27,9 +27,22 @@ impl<'a> Reporter<'a> {
     /// What the caller in `ctx` may see of the recent events and the present state.
     pub(crate) async fn report(&self, ctx: &RequestContext, query: &Query) -> Report {
         let broker = self.0;
+        let outages =
+            highwater_console::outages(&broker.controller, &broker.config.current(), query);
+        let mut report = match query.only_outages_of {
+            Some(_) => Report::default(),
+            None => self.of_clients(query).await,
+        };
+        report.broker = broker.controller.broker_id().0;
+        report.outages = Some(outages);
+        (broker.authorizer).restrict(ctx, &mut report, query);
+        report
+    }
+
+    async fn of_clients(&self, query: &Query) -> Report {
+        let broker = self.0;
         let image = broker.image();
         let mut report = broker.network_metrics.census().report(query);
-        report.broker = broker.controller.broker_id().0;
         (report.events)
             .retain(|event| !event.is_schema_probe() && still_holds(broker, &image, event));
         for event in &mut report.events {
@@ -41,7 +54,6 @@ impl<'a> Reporter<'a> {
         report.topics = topics::problems(broker, &image, &report).await;
         report.lookalikes = topics::lookalikes(&image, &report);
         report.uncreatable = topics::uncreatable(broker, &image, &report);
-        (broker.authorizer).restrict(ctx, &mut report, query);
         report
     }
 }

@@ -71,6 +71,8 @@ fn outline(mut finding: Finding) -> Option<Finding> {
     matches!(
         finding.cause,
         Group(_)
+            | NoController
+            | NoLeader
             | UnknownTopic
             | MisspeltTopic
             | TooLarge
@@ -98,8 +100,10 @@ fn findings_page(findings: &[Finding], all: &Reports, hidden: Option<&str>) -> V
     let problems = findings
         .iter()
         .filter(|it| it.severity == Severity::Problem);
+    // Outages are above every page already.
     let headlines = problems
         .clone()
+        .filter(|finding| !finding.cause.is_outage())
         .map(|it| (it.cause, &it.about.group, &it.about.topic));
     page["headlines"] = paged(
         BTreeSet::from_iter(headlines),

@@ -23,6 +23,8 @@ const BROKER_ENDPOINT: i8 = 1;
 const CONTROLLER_ENDPOINT: i8 = 2;
 /// What the report of a busy broker takes. It is counted beforehand, which bounds how many are gathered at once.
 const REPORT_BYTES: usize = 2 << 20;
+/// What the outages of one topic take.
+const OUTAGE_BYTES: usize = 2 << 10;
 
 pub(super) async fn handle(
     (part, reporter): (&ClusterPart, Reporter<'_>),
@@ -59,7 +61,10 @@ pub(super) async fn handle(
         let query = query
             .map_err(|error| Refusal::new(ResponseError::InvalidRequest, error.to_string()))?;
         let draft = Draft::whole(ctx);
-        draft.add(REPORT_BYTES)?;
+        let topics = query.only_outages_of.as_ref();
+        draft.add(topics.map_or(REPORT_BYTES, |topics| {
+            REPORT_BYTES.min(topics.len() * OUTAGE_BYTES)
+        }))?;
         transport::attach(&reporter.report(ctx, &query).await, &mut response)
             .map_err(|error| Refusal::new(ResponseError::UnknownServerError, error.to_string()))?;
     }

@@ -157,3 +157,21 @@ fn shells_get_completions() {
         assert!(out.contains("kafka-topics.sh"), "{shell}");
     }
 }
+
+#[test]
+fn altering_a_setting_with_topics_gives_the_command_of_configs() {
+    let setting = "cleanup.policy=compact,delete";
+    let (status, _, err) = run(
+        "topics",
+        &["alter", "orders", "--config", setting, "-b", "a:1"],
+    );
+    assert_eq!(status, 1, "{err}");
+    assert!(
+        err.contains("highwater configs --bootstrap-server"),
+        "{err}"
+    );
+    assert!(
+        err.contains("--alter --topic orders --add-config 'cleanup.policy=[compact,delete]'"),
+        "{err}"
+    );
+}

@@ -2,8 +2,9 @@
 
 use std::io::Write;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use clap::Args;
+use highwater_diagnosis::text::shell_word;
 
 use super::arguments::{Action, TopicsArguments};
 use super::carry_out;
@@ -173,8 +174,11 @@ pub(crate) struct Alter {
     topic: RequiredTopic,
 
     /// New number of partitions
-    #[arg(long, value_name = "COUNT")]
-    partitions: i32,
+    #[arg(long, value_name = "COUNT", required_unless_present = "config")]
+    partitions: Option<i32>,
+
+    #[arg(long, hide = true)]
+    config: Vec<String>,
 
     /// Broker ids for each partition, the existing ones included, as in 1:2,2:3
     #[arg(long, value_name = "IDS,...")]
@@ -192,9 +196,24 @@ impl ShortCommand for Alter {
     const WITHOUT_EFFECT: &[Unused] = UNUSED;
 
     async fn run(self, out: &mut dyn Write) -> Result<()> {
+        if !self.config.is_empty() {
+            let settings = self
+                .config
+                .iter()
+                .map(|setting| match setting.split_once('=') {
+                    Some((name, list)) if list.contains(',') => format!("{name}=[{list}]"),
+                    _ => setting.clone(),
+                });
+            bail!(
+                "`topics alter` only adds partitions. To change settings, run:\n  highwater configs --bootstrap-server {} --alter --topic {} --add-config {}",
+                shell_word(&self.connection.address()),
+                shell_word(&self.topic.name()),
+                shell_word(&Vec::from_iter(settings).join(","))
+            );
+        }
         let arguments = TopicsArguments {
             topic: Some(self.topic.name()),
-            partitions: Some(self.partitions),
+            partitions: self.partitions,
             replica_assignment: self.replica_assignment,
             if_exists: self.if_exists,
             ..TopicsArguments::default()

@@ -89,7 +89,16 @@ fn brokers_that_are_stopped_or_hang_are_named() {
         });
         prints(first, &[], 0, &["Could not ask broker 3", "Asked 2 of 3"]);
         cluster.pause(2).unwrap();
-        prints(first, &[], 1, &["Could not ask broker 2", "Asked 1 of 3"]);
+        prints(
+            first,
+            &[],
+            1,
+            &[
+                "Could not ask broker 2",
+                "Asked 1 of 3",
+                "could not look everywhere",
+            ],
+        );
     });
 }
 

@@ -20,6 +20,7 @@ mod log_dirs;
 mod loggers;
 mod measure;
 mod offsets;
+mod outages;
 mod owners;
 mod reassign;
 mod recorded;

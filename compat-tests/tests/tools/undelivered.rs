@@ -177,7 +177,8 @@ fn after_what_was_given_up_the_rest_is_sent() {
             .spawn()
             .unwrap();
         let mut input = child.stdin.take().unwrap();
-        let mut errors = printed_lines(child.stderr.take().unwrap(), "the producer");
+        let mut errors = printed_lines(child.stderr.take().unwrap(), "the producer")
+            .filter(|line| line.starts_with("Error"));
         for line in ["first\n", "second\n"] {
             input.write_all(line.as_bytes()).unwrap();
             let told = errors.next().unwrap();

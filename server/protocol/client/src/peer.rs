@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use highwater_host::net::{self, Stream};
 use highwater_host::{clock, random};
 use kafka_protocol::protocol::Request;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::connection::Outgoing;
@@ -37,6 +37,8 @@ pub struct Client {
     current: ArcSwapOption<Session>,
     /// Held while connecting, so that everybody waits for the same attempt.
     attempts: Mutex<Attempts>,
+    /// Ends the attempt to connect that is under way.
+    abandoned: Notify,
 }
 
 impl Client {
@@ -52,6 +54,7 @@ impl Client {
             port,
             current: ArcSwapOption::empty(),
             attempts: Mutex::default(),
+            abandoned: Notify::new(),
         }
     }
 
@@ -201,6 +204,16 @@ impl Client {
         }
     }
 
+    /// Fails the requests that wait for a response, and also an attempt to connect, which a frozen process accepts and
+    /// never completes. The next request connects again.
+    #[doc(hidden)]
+    pub fn abandon(&self, reason: &str) {
+        if let Some(session) = self.open_session() {
+            session.connection.close(reason);
+        }
+        self.abandoned.notify_waiters();
+    }
+
     /// The open connection, made if there is none.
     async fn session(&self) -> Result<Arc<Session>, ClientError> {
         match self.open_session() {
@@ -232,7 +245,12 @@ impl Client {
             // Set beforehand, so that an attempt that is cancelled, or whose connection is closed at its first request,
             // is followed by a backoff too.
             attempts.not_before = after(1);
-            match self.connect_and_negotiate().await {
+            let connected = tokio::select! {
+                biased;
+                connected = self.connect_and_negotiate() => connected,
+                () = self.abandoned.notified() => Err(self.endpoint.connect_error("the node does not answer")),
+            };
+            match connected {
                 Ok(session) => {
                     attempts.failures = 0;
                     let session = Arc::new(session);

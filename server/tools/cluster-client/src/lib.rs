@@ -8,6 +8,8 @@
 
 pub mod admin;
 pub mod consumer;
+#[doc(hidden)]
+pub mod outage;
 pub mod producer;
 mod warnings;
 

@@ -8,6 +8,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use highwater_cluster_client::admin::{
     ClientProperties, Cluster, EARLIEST, KafkaError, LATEST, ResourceType, TopicPartition,
 };
+use highwater_cluster_client::outage::{Wait, WaitKind};
 use highwater_diagnosis::Client;
 use highwater_fetched::replay::{
     BY_TOPIC_ID, Leader, Position, READ_COMMITTED, Replay, ReplayError, Step, is_diverging,
@@ -159,6 +160,7 @@ impl Schemas {
 
     /// Replays the new records of the topic, without creating it. Returns whether the subjects may have changed.
     pub(crate) async fn catch_up(&mut self) -> Result<bool> {
+        let _wait = Wait::begin(WaitKind::Blocked);
         let (before, mut restarts) = (self.position, 0);
         let mut deadline = Instant::now() + self.timeout;
         loop {

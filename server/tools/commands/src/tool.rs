@@ -8,6 +8,7 @@ use std::process::ExitCode;
 
 use anyhow::{Error, Result, anyhow};
 use clap::Subcommand;
+use highwater_cluster_client::outage;
 
 use crate::error::{Exit, in_full, warn};
 use crate::printable::Printable;
@@ -171,7 +172,7 @@ pub(crate) fn run_on_stdout(work: impl AsyncFnOnce(&mut dyn Write) -> Result<()>
     let result = match runtime {
         Ok(runtime) => {
             let mut out = BufWriter::new(io::stdout().lock());
-            let result = runtime.block_on(work(&mut out));
+            let result = runtime.block_on(outage::explained(Box::pin(work(&mut out))));
             // Flush first, so that the output appears before the error message.
             result.and(out.flush().map_err(Error::from))
         }

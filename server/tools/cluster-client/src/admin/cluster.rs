@@ -1,17 +1,14 @@
 //! The nodes of a cluster and the connections to them.
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use highwater_client::{Backoff, Client, ClientConfig, ClientError, requests};
 use highwater_host::random;
-use highwater_wire::strings::text;
-use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
-    BrokerId, DescribeClusterRequest, FindCoordinatorRequest, MetadataRequest, MetadataResponse,
+    BrokerId, DescribeClusterRequest, MetadataRequest, MetadataResponse,
 };
 use kafka_protocol::protocol::Request;
 use parking_lot::Mutex;
@@ -23,14 +20,11 @@ use super::error::KafkaError;
 use super::missing_security;
 use super::properties::ClientProperties;
 use super::reachable::ask_any;
+use crate::outage::{self, Wait, WaitKind};
 use crate::warnings::warn;
 
 /// `default.api.timeout.ms` of Kafka's AdminClient.
 const DEFAULT_API_TIMEOUT_MS: u64 = 60_000;
-/// The versions of FindCoordinator that ask for one key.
-const FIND_ONE_COORDINATOR: RangeInclusive<i16> = 0..=3;
-/// The FindCoordinator key type for a group.
-const GROUP_KEY: i8 = 0;
 /// The DescribeCluster endpoint type for brokers.
 const BROKERS: i8 = 1;
 /// The DescribeCluster endpoint type for controllers.
@@ -43,6 +37,16 @@ pub enum Endpoint {
     Brokers,
     /// `bootstrap.controllers` (KIP-919).
     Controllers,
+}
+
+impl Endpoint {
+    /// The endpoint type in DescribeCluster.
+    pub(crate) fn code(self) -> i8 {
+        match self {
+            Self::Brokers => BROKERS,
+            Self::Controllers => CONTROLLERS,
+        }
+    }
 }
 
 /// A node as the cluster's metadata reports it.
@@ -102,7 +106,10 @@ impl Cluster {
         properties.security_protocol()?;
         let config = properties.client_config(client_id)?;
         let nodes = resolvable(parse_bootstrap(bootstrap_servers)?)?.into_iter();
-        let client = |(host, port): (String, u16)| Client::new(host, port, Arc::clone(&config));
+        let client = |(host, port): (String, u16)| {
+            outage::note_node(endpoint, &host, port, &config);
+            Client::new(host, port, Arc::clone(&config))
+        };
         Ok(Cluster {
             endpoint,
             bootstrap: nodes.map(client).map(Arc::new).collect(),
@@ -119,10 +126,7 @@ impl Cluster {
 
     /// The DescribeCluster endpoint type that matches the bootstrap addresses.
     pub fn endpoint_type(&self) -> i8 {
-        match self.endpoint {
-            Endpoint::Brokers => BROKERS,
-            Endpoint::Controllers => CONTROLLERS,
-        }
+        self.endpoint.code()
     }
 
     /// Repeats `attempt` until it succeeds, fails with a non-retriable error, or `default.api.timeout.ms` has passed.
@@ -136,6 +140,7 @@ impl Cluster {
         mut attempt: impl AsyncFnMut() -> Result<T, KafkaError>,
     ) -> Result<T, KafkaError> {
         let deadline = Instant::now() + self.api_timeout;
+        let _wait = Wait::begin(WaitKind::Blocked);
         let mut failures = 0;
         loop {
             match attempt().await {
@@ -227,7 +232,7 @@ impl Cluster {
     /// Replaces a disconnect error with a more helpful one if all bootstrap servers require TLS or SASL that the client
     /// is not configured for.
     async fn explained(&self, error: KafkaError) -> KafkaError {
-        if error.class != "DisconnectException" || !self.known.lock().is_empty() {
+        if error.class != "DisconnectException" || self.knows_nodes() {
             return error;
         }
         let mut cause = None;
@@ -253,8 +258,12 @@ impl Cluster {
         Ok(())
     }
 
+    pub(super) fn knows_nodes(&self) -> bool {
+        !self.known.lock().is_empty()
+    }
+
     /// The connections to the nodes in the cached metadata, sorted by node id, and then to the bootstrap servers.
-    fn all_clients(&self) -> Vec<Arc<Client>> {
+    pub(super) fn all_clients(&self) -> Vec<Arc<Client>> {
         let known = self.known.lock();
         let clients = known.values().map(|node| Arc::clone(&node.client));
         clients.chain(self.bootstrap.iter().cloned()).collect()
@@ -269,6 +278,7 @@ impl Cluster {
         id: i32,
         request: &R,
     ) -> Result<R::Response, KafkaError> {
+        let _wait = Wait::begin(WaitKind::Blocked);
         let client = self.client(id).await?;
         (client.call(request).await).map_err(|error| self.failed(id, error))
     }
@@ -319,6 +329,7 @@ impl Cluster {
         if node.watch.is_none() && !has_answered(&node.client) {
             node.watch = Watch::start(id, &node.client, &self.bootstrap).map(Arc::new);
         }
+        outage::note_use(&node.client);
         Some(Arc::clone(&node.client))
     }
 
@@ -340,7 +351,7 @@ impl Cluster {
     }
 
     /// Refreshes the list of nodes, without retries.
-    async fn refresh(&self) -> Result<(), KafkaError> {
+    pub(super) async fn refresh(&self) -> Result<(), KafkaError> {
         match self.endpoint {
             Endpoint::Brokers => {
                 // No topics: only the brokers are wanted.
@@ -374,6 +385,14 @@ impl Cluster {
         &self,
         request: &MetadataRequest,
     ) -> Result<MetadataResponse, KafkaError> {
+        for name in request
+            .topics
+            .iter()
+            .flatten()
+            .flat_map(|topic| &topic.name)
+        {
+            outage::note_topic(name);
+        }
         let response = self.try_any(request).await?;
         let nodes = response.brokers.iter();
         self.learn(nodes.map(|node| NodeInfo {
@@ -393,6 +412,7 @@ impl Cluster {
             let Ok(port) = u16::try_from(info.port) else {
                 continue;
             };
+            outage::note_node(self.endpoint, &info.host, port, &self.config);
             let node = match before.remove(&info.id) {
                 Some(node) if node.client.is_at(&info.host, port) => KnownNode { info, ..node },
                 _ => KnownNode {
@@ -403,88 +423,6 @@ impl Cluster {
             };
             known.insert(node.info.id, node);
         }
-    }
-
-    /// Finds the broker that coordinates a group, without retries.
-    ///
-    /// # Errors
-    /// When no node responds or no coordinator is available, which is retriable.
-    pub(crate) async fn try_coordinator(&self, group: &str) -> Result<i32, KafkaError> {
-        self.find_coordinator(GROUP_KEY, group).await
-    }
-
-    /// Finds the coordinator of a group and sends it a request. Does not retry.
-    pub(crate) async fn try_group<R: Request>(
-        &self,
-        group: &str,
-        request: &R,
-    ) -> Result<R::Response, KafkaError> {
-        self.try_node(self.try_coordinator(group).await?, request)
-            .await
-    }
-
-    pub(super) async fn find_coordinator(
-        &self,
-        key_type: i8,
-        key: &str,
-    ) -> Result<i32, KafkaError> {
-        let key = text(key);
-        if self.known.lock().is_empty() {
-            self.refresh().await?;
-        }
-        let request = |_| {
-            FindCoordinatorRequest::default()
-                .with_key(key.clone())
-                .with_key_type(key_type)
-        };
-        let (_, response) = ask_any(self.all_clients(), async |client| {
-            client.call_within(FIND_ONE_COORDINATOR, request).await
-        })
-        .await?;
-        KafkaError::check(response.error_code, response.error_message.as_deref())?;
-        let BrokerId(coordinator) = response.node_id;
-        Ok(coordinator)
-    }
-
-    /// Calls `ask` with the broker id of a group's coordinator, with retries. Looks up the coordinator again for each
-    /// attempt.
-    ///
-    /// # Errors
-    /// Those of [`retry`](Self::retry).
-    pub async fn ask_coordinator<T>(
-        &self,
-        call: &str,
-        group: &str,
-        ask: impl AsyncFn(i32) -> Result<T, KafkaError>,
-    ) -> Result<T, KafkaError> {
-        self.retry(call, async || ask(self.try_coordinator(group).await?).await)
-            .await
-    }
-
-    /// Sends a request to a group's coordinator, which is looked up again for each attempt. `error_code` extracts the
-    /// error code from the response, so that the request is retried while the coordinator is moving or loading.
-    ///
-    /// # Errors
-    /// Those of [`retry`](Self::retry). Any other error code is left in the response.
-    pub async fn call_coordinator<R: Request>(
-        &self,
-        call: &str,
-        group: &str,
-        request: &R,
-        error_code: impl Fn(&R::Response) -> i16,
-    ) -> Result<R::Response, KafkaError> {
-        self.ask_coordinator(call, group, async |id| {
-            let response = self.try_node(id, request).await?;
-            match ResponseError::try_from_code(error_code(&response)) {
-                Some(
-                    error @ (ResponseError::CoordinatorLoadInProgress
-                    | ResponseError::CoordinatorNotAvailable
-                    | ResponseError::NotCoordinator),
-                ) => Err(error.into()),
-                _ => Ok(response),
-            }
-        })
-        .await
     }
 }
 

@@ -7,13 +7,17 @@ use highwater_client::{Client, ClientConfig, ClientError};
 use kafka_protocol::protocol::Request;
 
 use super::bootstrap::parse_bootstrap;
+use super::cluster::Endpoint;
 use super::error::KafkaError;
 use super::missing_security;
 use super::properties::ClientProperties;
+use crate::outage::{self, Wait, WaitKind};
 
 /// A connection to one address, without metadata or retries.
 pub struct Direct {
-    client: Client,
+    host: String,
+    port: u16,
+    client: Arc<Client>,
     config: Arc<ClientConfig>,
 }
 
@@ -36,7 +40,9 @@ impl Direct {
 
     fn new(host: &str, port: u16, config: &Arc<ClientConfig>) -> Self {
         Direct {
-            client: Client::new(host, port, Arc::clone(config)),
+            host: host.to_owned(),
+            port,
+            client: Arc::new(Client::new(host, port, Arc::clone(config))),
             config: Arc::clone(config),
         }
     }
@@ -57,6 +63,18 @@ impl Direct {
     /// # Errors
     /// When there is no response. The error says so if the listener requires TLS or a login.
     pub async fn call<R: Request>(
+        &self,
+        versions: RangeInclusive<i16>,
+        make: impl FnOnce(i16) -> R,
+    ) -> Result<R::Response, KafkaError> {
+        outage::note_node(Endpoint::Brokers, &self.host, self.port, &self.config);
+        outage::note_use(&self.client);
+        let _wait = Wait::begin(WaitKind::Blocked);
+        self.call_unwatched(versions, make).await
+    }
+
+    /// As [`call`](Self::call), for an address that may not belong to the command's cluster, so that its outages do not matter.
+    pub async fn call_unwatched<R: Request>(
         &self,
         versions: RangeInclusive<i16>,
         make: impl FnOnce(i16) -> R,

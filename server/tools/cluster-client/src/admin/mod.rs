@@ -5,6 +5,7 @@ mod advertised;
 mod bootstrap;
 mod cluster;
 mod configs;
+mod coordinators;
 mod direct;
 mod error;
 mod exceptions;

@@ -8,6 +8,7 @@ use highwater_client::{Client, ClientError};
 use tokio::time::sleep;
 
 use super::error::KafkaError;
+use crate::outage::{self, Wait, WaitKind};
 
 /// How long a connection attempt runs before an attempt to the next node starts in parallel.
 const HEAD_START: Duration = Duration::from_millis(300);
@@ -20,10 +21,12 @@ pub(super) async fn ask_any<T>(
     mut clients: Vec<Arc<Client>>,
     ask: impl AsyncFn(&Client) -> Result<T, ClientError>,
 ) -> Result<T, KafkaError> {
+    let _wait = Wait::begin(WaitKind::Blocked);
     let mut last =
         KafkaError::retriable("TimeoutException", "no node is available for the request");
     while !clients.is_empty() {
         let index = first_reachable(&clients).await?;
+        outage::note_use(&clients[index]);
         match ask(&clients.remove(index)).await {
             Ok(answer) => return Ok(answer),
             Err(error) => last = KafkaError::from(error),

@@ -44,16 +44,27 @@ impl Cluster {
         &self,
         request: &ListTransactionsRequest,
     ) -> Result<Vec<(i32, list_transactions_response::TransactionState)>, KafkaError> {
-        let mut listed = Vec::new();
-        for node in self.nodes().await? {
-            let states = self.retry("listTransactions", async || {
+        let mut first_nodes = Some(self.nodes().await?);
+        self.retry("listTransactions", async || {
+            // Each attempt starts over, because the transactions of a broker that has failed move to the others.
+            let nodes = match first_nodes.take() {
+                Some(nodes) => nodes,
+                None => self.nodes().await?,
+            };
+            let mut listed = Vec::new();
+            for node in nodes {
                 let response = self.try_node(node.id, request).await?;
                 KafkaError::check(response.error_code, None)?;
-                Ok(response.transaction_states)
-            });
-            listed.extend(states.await?.into_iter().map(|state| (node.id, state)));
-        }
-        Ok(listed)
+                listed.extend(
+                    response
+                        .transaction_states
+                        .into_iter()
+                        .map(|state| (node.id, state)),
+                );
+            }
+            Ok(listed)
+        })
+        .await
     }
 
     /// Describes a transactional id; `None` when the coordinator does not know it. Retries on retriable errors.

@@ -20,6 +20,7 @@ use super::position::{ListedOffsets, Position, no_offset};
 use super::protocol::Protocol;
 use super::subscription::{Received, Subscription};
 use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition};
+use crate::outage::{Wait, WaitKind};
 
 /// How often the metadata is checked for new topics and partitions.
 pub(super) const METADATA_INTERVAL: Duration = Duration::from_secs(5);
@@ -136,6 +137,7 @@ impl Consumer {
         &mut self,
         deadline: Option<Instant>,
     ) -> Result<Option<Received>, KafkaError> {
+        let (mut idle, mut blocked) = (None, None);
         loop {
             if let Some(received) = self.received.pop_front() {
                 if self.is_beyond_end(&received.partition, received.fetched.record.offset) {
@@ -149,10 +151,19 @@ impl Consumer {
             if self.is_at_end() || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return Ok(None);
             }
+            idle.get_or_insert_with(|| Wait::begin(WaitKind::Idle));
+            Wait::hold(&mut blocked, self.is_blocked());
             let stepped = self.step(deadline).await;
             stepped.map_err(|error| error.about_group(self.group()))?;
             self.warn_of_partial_read();
         }
+    }
+
+    /// Whether the consumer waits for more than new records.
+    fn is_blocked(&self) -> bool {
+        self.ends.is_some()
+            || (self.membership.is_some() && !self.has_joined)
+            || self.positions.values().any(Position::is_incomplete)
     }
 
     fn group(&self) -> &str {
@@ -378,6 +389,7 @@ impl Consumer {
     /// When the coordinator does not answer in time, or rejects the commit. After a rejected commit the consumer still
     /// leaves the group.
     pub async fn close(self) -> Result<(), KafkaError> {
+        let _wait = Wait::begin(WaitKind::Blocked);
         let closed = timeout(CLOSE_TIMEOUT, self.commit_and_leave()).await;
         closed.unwrap_or_else(|_| {
             let text = "Timed out waiting for the coordinator of the group while closing";

@@ -257,6 +257,7 @@ impl Accumulator {
                     batch.is_in_sequence = true;
                     queue.next_sequence = increment_sequence(queue.next_sequence, batch.count());
                 }
+                batch.first_sent.get_or_insert(now);
                 bytes += size;
                 queue.is_retrying = false;
                 queue.not_before = None;

@@ -21,6 +21,9 @@ pub(super) struct Batch {
     /// The bytes of `buffer.memory` that the batch has reserved.
     pub(super) memory: usize,
     pub(super) failures: u32,
+    pub(super) first_sent: Option<Instant>,
+    /// Whether an attempt that has failed may have appended the batch. No later refusal takes that back.
+    pub(super) is_in_doubt: bool,
     /// Whether the batch has been sent with the current producer id, so that the partition's next sequence number
     /// already accounts for it.
     pub(super) is_in_sequence: bool,
@@ -36,6 +39,8 @@ impl Batch {
             created: now,
             memory,
             failures: 0,
+            first_sent: None,
+            is_in_doubt: false,
             is_in_sequence: false,
         }
     }

@@ -17,6 +17,7 @@ use super::record::{Pending, Record};
 use super::request;
 use super::transaction::Transaction;
 use crate::admin::{Cluster, KafkaError};
+use crate::outage::{Wait, WaitKind};
 
 /// The result of a record that has been acknowledged or has failed.
 #[derive(Debug, Clone)]
@@ -27,6 +28,8 @@ pub struct Completion {
     pub at: Instant,
     /// Why the record failed; `None` if it was acknowledged.
     pub error: Option<KafkaError>,
+    /// Whether a record that has failed may be in the log all the same.
+    pub is_in_doubt: bool,
 }
 
 /// A producer to one topic.
@@ -59,6 +62,8 @@ pub struct Producer {
     /// error for it. Nothing is sent to them until the metadata has been refreshed.
     pub(super) refusing: BTreeSet<i32>,
     pub(super) completions: VecDeque<Completion>,
+    /// Held while records are pending, since the last acknowledgement.
+    pub(super) wait: Option<Wait>,
 }
 
 impl Producer {
@@ -89,6 +94,7 @@ impl Producer {
             answered: BTreeSet::new(),
             refusing: BTreeSet::new(),
             completions: VecDeque::new(),
+            wait: None,
             config,
         };
         producer.await_topic().await?;
@@ -142,6 +148,7 @@ impl Producer {
     }
 
     pub(super) async fn await_topic(&mut self) -> Result<(), KafkaError> {
+        let _wait = Wait::begin(WaitKind::Blocked);
         let deadline = Instant::now() + self.config.max_block;
         loop {
             match request::leaders(&self.cluster, &self.topic).await {
@@ -238,6 +245,7 @@ impl Producer {
             record: Pending::of(record, now),
             at: now,
             error: Some(error),
+            is_in_doubt: false,
         });
     }
 

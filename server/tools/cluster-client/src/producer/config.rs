@@ -54,6 +54,10 @@ pub struct ProducerConfig {
     pub(crate) buffer_memory: usize,
     /// How many times a failed batch is retried.
     pub retries: u32,
+    /// For how long after its first attempt a batch is retried beyond `retries`, unless it is refused for too few
+    /// in-sync replicas, which no failover changes.
+    #[doc(hidden)]
+    pub failover_timeout: Duration,
     /// How long a batch may take from its first record to being acknowledged.
     pub(crate) delivery_timeout: Duration,
     /// How long to wait for the topic's metadata, or for free buffer memory.
@@ -102,6 +106,7 @@ impl ProducerConfig {
             max_request_size: properties.number("max.request.size", 1_048_576)?,
             buffer_memory: properties.number("buffer.memory", 33_554_432)?,
             retries: properties.number("retries", i32::MAX as u32)?,
+            failover_timeout: Duration::ZERO,
             delivery_timeout: delivery_timeout(properties, linger + request_timeout)?,
             max_block: properties.millis("max.block.ms", 60_000)?,
             request_timeout,

@@ -14,12 +14,14 @@ use super::in_flight::Outcome;
 use super::request;
 use super::transaction::Transaction;
 use crate::admin::KafkaError;
+use crate::outage::Wait;
 use crate::warnings::warn;
 
 impl Producer {
     /// Fails the batches that have expired, and starts every request that can be sent now.
     pub(super) fn pump(&mut self, now: Instant) -> Result<(), KafkaError> {
         self.expire(now);
+        Wait::hold(&mut self.wait, !self.accumulator.is_empty());
         if let Some(transaction) = &self.transaction {
             transaction.check()?;
         }
@@ -268,7 +270,8 @@ impl Producer {
         }
     }
 
-    fn on_failure(&mut self, partition: i32, batch: Batch, error: &KafkaError, now: Instant) {
+    fn on_failure(&mut self, partition: i32, mut batch: Batch, error: &KafkaError, now: Instant) {
+        batch.is_in_doubt |= may_follow_append(error);
         let is_lost_sequence = error.is(ResponseError::OutOfOrderSequenceNumber)
             || error.is(ResponseError::UnknownProducerId);
         if is_lost_sequence && !self.accumulator.is_retrying(partition) {
@@ -278,8 +281,12 @@ impl Producer {
             }
             self.on_gap();
         }
+        let awaits_failover = !error.is(ResponseError::NotEnoughReplicas)
+            && batch
+                .first_sent
+                .is_some_and(|sent| now < sent + self.config.failover_timeout);
         let may_retry = (error.is_retriable || (is_lost_sequence && self.config.is_idempotent))
-            && batch.failures < self.config.retries
+            && (batch.failures < self.config.retries || awaits_failover)
             && now < batch.created + self.config.delivery_timeout;
         if may_retry {
             if !is_lost_sequence {
@@ -309,12 +316,28 @@ impl Producer {
         if let (Some(transaction), Some(error)) = (&mut self.transaction, &error) {
             transaction.fail(error);
         }
+        if error.is_none() {
+            self.wait = None;
+        }
         let records = batch.records.iter();
         self.completions.extend(records.map(|record| Completion {
             record: *record,
             at: now,
             error: error.clone(),
+            is_in_doubt: error.is_some() && batch.is_in_doubt,
         }));
+    }
+}
+
+/// Whether a batch may have been appended although its attempt has ended with `error`.
+fn may_follow_append(error: &KafkaError) -> bool {
+    match error.kind() {
+        // There was no response.
+        None => !error.is_unsupported(),
+        Some(ResponseError::NotEnoughReplicas | ResponseError::CorruptMessage) => false,
+        Some(ResponseError::UnknownServerError) => true,
+        // Even NOT_LEADER_OR_FOLLOWER: a leader that is replaced while it waits for its followers answers with that.
+        Some(_) => error.is_retriable,
     }
 }
 

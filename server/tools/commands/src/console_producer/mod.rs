@@ -83,8 +83,10 @@ impl Work {
             writeln!(out, "{text}")?;
         }
         out.flush()?;
+        let mut config = ProducerConfig::of(&properties)?;
+        config.failover_timeout = arguments.failover_timeout(mode, &properties)?;
         let mut work = Work {
-            config: ProducerConfig::of(&properties)?,
+            config,
             properties,
             cluster: None,
             producer: None,
@@ -240,6 +242,7 @@ impl Work {
                 continue;
             };
             self.counts.failed += 1;
+            self.counts.in_doubt += u64::from(completion.is_in_doubt);
             match self.mode {
                 Mode::Json if self.counts.failed > 1 => {}
                 Mode::Json => warn(&format!(

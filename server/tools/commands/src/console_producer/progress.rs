@@ -16,6 +16,8 @@ pub(super) struct Counts {
     pub(super) last_line: u64,
     pub(super) written: u64,
     pub(super) failed: u64,
+    /// Those of the failed records that may be in the log all the same.
+    pub(super) in_doubt: u64,
 }
 
 impl Counts {
@@ -25,13 +27,13 @@ impl Counts {
 
     pub(super) fn summary(&self) -> String {
         let mut text = format!("{} record(s) were written.", self.written);
-        if self.failed > 0 {
-            text += &format!(" {} record(s) were not written.", self.failed);
+        let (refused, unknown) = (self.failed - self.in_doubt, self.in_doubt + self.pending());
+        if refused > 0 {
+            text += &format!(" {refused} record(s) were not written.");
         }
-        if self.pending() > 0 {
+        if unknown > 0 {
             text += &format!(
-                " {} record(s) were not acknowledged, and may be missing.",
-                self.pending()
+                " {unknown} record(s) were not acknowledged, but may have been written: sending them again can cause duplicates."
             );
         }
         text

@@ -54,6 +54,8 @@ struct Diagnosis {
     has_noted_problem: bool,
     /// What is going on in the group or topic that was asked about.
     facts: Vec<Section>,
+    /// Whether every broker that serves clients has told all that it knows.
+    is_complete: bool,
 }
 
 impl Diagnosis {
@@ -84,6 +86,13 @@ impl Diagnosis {
 "A client with your login lacks an ACL for something that you may not describe. For the name and the \
                  command that grants it, ask an administrator to run highwater doctor.".to_owned());
         }
+        let knows_outages = reports.iter().any(|report| report.outages.is_some());
+        if !knows_outages && !reports.is_empty() {
+            notes.push("The quorum, leaders and ISR were not checked, because the brokers are of an earlier release.".to_owned());
+        }
+        let is_complete = knows_outages
+            && reports.iter().all(|report| !report.is_restricted)
+            && not_asked.iter().all(|broker| broker.is_fenced);
         let asked = reports.iter().map(|report| report.broker).collect();
         Diagnosis {
             findings,
@@ -92,6 +101,7 @@ impl Diagnosis {
             notes,
             has_noted_problem,
             facts: facts(&reports, scope),
+            is_complete,
         }
     }
 
@@ -107,7 +117,9 @@ impl Diagnosis {
 impl ShortCommand for DoctorArguments {
     async fn run(self, out: &mut dyn Write) -> Result<()> {
         let properties = self.connection.properties()?;
-        let bootstrap = Direct::to_each(&self.connection.address(), &properties, CLIENT_ID)?;
+        let address = self.connection.live_address().await?;
+        let address = address.unwrap_or_else(|| self.connection.address());
+        let bootstrap = Direct::to_each(&address, &properties, CLIENT_ID)?;
         let least_severe = if self.problems_only {
             Severity::Problem
         } else {

@@ -79,6 +79,9 @@ fn summary(diagnosis: &Diagnosis) -> String {
         .count();
     let mut problems = match diagnosis.findings.len() - notes {
         0 if diagnosis.has_noted_problem && notes == 0 => "only the following".to_owned(),
+        0 if !diagnosis.is_complete && notes == 0 => {
+            "nothing, but could not look everywhere".to_owned()
+        }
         0 => "no problems".to_owned(),
         1 => "1 problem".to_owned(),
         count => format!("{count} problems"),

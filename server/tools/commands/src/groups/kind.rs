@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::{Result, bail};
+use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 
 use crate::printable::cell;
@@ -32,6 +34,27 @@ pub(super) async fn kinds(cluster: &Cluster) -> Result<BTreeMap<String, Kind>, K
         (group.group_id.to_string(), kind)
     });
     Ok(kinds.collect())
+}
+
+/// The kind of group `id` among the [`kinds`]. Fails if nobody can tell, because the group has no coordinator.
+pub(super) async fn kind_of(
+    cluster: &Cluster,
+    kinds: &BTreeMap<String, Kind>,
+    id: &str,
+) -> Result<Option<Kind>> {
+    let kind = kinds.get(id).copied();
+    if kind.is_none()
+        && cluster
+            .missing_coordinators(GROUP_METADATA_TOPIC, Some(id))
+            .await?
+            .is_some()
+    {
+        bail!(
+            "The group {} has no coordinator, because its partition of {GROUP_METADATA_TOPIC} has no leader.",
+            cell(id)
+        );
+    }
+    Ok(kind)
 }
 
 /// What to say of a group that is not among the [`kinds`].

@@ -8,13 +8,14 @@ use std::io::Write;
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
+use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 use kafka_protocol::messages::ListGroupsRequest;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::protocol::StrBytes;
 
 use crate::cluster_options::ClusterOptions;
-use crate::error::fail_on;
+use crate::error::{fail_on, warn};
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
 
@@ -152,6 +153,14 @@ pub(crate) async fn list(
         Ok(groups)
     });
     let mut groups = listed.await?;
+    if let Some(outage) = cluster
+        .missing_coordinators(GROUP_METADATA_TOPIC, None)
+        .await?
+    {
+        warn(&format!(
+            "{outage} The groups that are stored there have no coordinator, and are not listed."
+        ));
+    }
     // Two brokers may list a group while its coordinator moves.
     groups.sort_by(|one, other| one.group_id.cmp(&other.group_id));
     groups.dedup_by(|one, other| one.group_id == other.group_id);

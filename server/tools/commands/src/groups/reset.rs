@@ -10,7 +10,7 @@ use highwater_host::clock::now_ms;
 use kafka_protocol::ResponseError;
 
 use super::HAS_MEMBERS;
-use super::kind::{Kind, kinds, not_listed};
+use super::kind::{Kind, kind_of, kinds, not_listed};
 use crate::console_consumer::since;
 use crate::error::{in_full, warn};
 use crate::group_admin::position::{Position, whole_topics};
@@ -108,7 +108,7 @@ impl ShortCommand for Reset {
             .unwrap_or_default();
         let name = cell(id);
         let cluster = self.connection.cluster().await?;
-        let kind = kinds(&cluster).await?.remove(id);
+        let kind = kind_of(&cluster, &kinds(&cluster).await?, id).await?;
         ensure!(
             kind.is_some() || self.create,
             "{} For a new group, add --create and --topic.",

@@ -8,7 +8,7 @@ use clap::Args;
 use indexmap::IndexSet;
 use kafka_protocol::ResponseError;
 
-use super::kind::{Kind, kinds, not_listed};
+use super::kind::{Kind, kind_of, kinds, not_listed};
 use super::{Filter, HAS_MEMBERS, print_list};
 use crate::error::{Exit, reason, warn};
 use crate::group_admin::{self, GroupOptions};
@@ -94,7 +94,8 @@ impl ShortCommand for Describe {
         let kinds = kinds(&cluster).await?;
         let mut wanted = BTreeSet::new();
         for id in self.operands.iter().chain(&self.group) {
-            wanted.insert((*kinds.get(id).with_context(|| not_listed(id))?, id));
+            let kind = kind_of(&cluster, &kinds, id).await?;
+            wanted.insert((kind.with_context(|| not_listed(id))?, id));
         }
         if self.all_groups || wanted.is_empty() {
             wanted.extend(kinds.iter().map(|(id, kind)| (*kind, id)));

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::{ClientProperties, Cluster, NodeInfo, ResourceType};
 use highwater_config::REGISTRY_LISTENERS;
@@ -12,6 +12,7 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use super::http::HttpRegistry;
+use crate::cluster_tool;
 use crate::short_forms::Connection;
 
 /// After this time without a broker's settings, the next broker is asked.
@@ -66,9 +67,22 @@ impl RegistryOptions {
                 }
             }
         }
-        Err(failure.unwrap_or_else(|| {
-            anyhow!("No broker runs a schema registry: start Highwater with --schema-registry.")
-        }))
+        if let Some(failure) = failure {
+            return Err(failure);
+        }
+        let brokers = match Box::pin(cluster_tool::describe(&cluster, true)).await {
+            Err(error) if error.is_unsupported() => Vec::new(),
+            described => described?.brokers,
+        };
+        match brokers.iter().find(|broker| broker.is_fenced) {
+            Some(broker) => bail!(
+                "Broker {} is down, and no other runs a schema registry.",
+                broker.broker_id.0
+            ),
+            None => {
+                bail!("No broker runs a schema registry: start Highwater with --schema-registry.")
+            }
+        }
     }
 
     async fn of_broker(

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use highwater_cluster_client::admin::ClientProperties;
+use highwater_cluster_client::outage::{self, Wait, WaitKind};
 use highwater_host::net::Stream;
 use highwater_http_client::{self as http, StatusCode, Uri, header};
 use highwater_schema_files::{CallError, Registry};
@@ -82,6 +83,8 @@ impl Registry for HttpRegistry {
             message,
         };
         Box::pin(async move {
+            outage::note_topic(highwater_subjects::TOPIC);
+            let _wait = Wait::begin(WaitKind::Blocked);
             let (server @ Server { uri, .. }, stream) = self.connect().await.map_err(failure)?;
             match within(
                 self.request_timeout,

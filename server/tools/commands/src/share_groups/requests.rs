@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use highwater_cluster::topic_name::SHARE_GROUP_STATE_TOPIC;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, NodeInfo, TopicPartition, offset_parts, requests,
 };
+use highwater_cluster_client::outage;
 use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use highwater_wire::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
@@ -34,6 +36,8 @@ pub(super) async fn describe(
     cluster: &Cluster,
     id: &str,
 ) -> Result<(DescribedGroup, NodeInfo), KafkaError> {
+    // Each command on a share group's offsets begins here.
+    outage::note_topic(SHARE_GROUP_STATE_TOPIC);
     let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id(id)]);
     group_admin::describe(
         cluster,

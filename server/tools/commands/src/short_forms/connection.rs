@@ -1,7 +1,7 @@
 //! Which cluster a short command connects to: an option wins over its variable, and that over the default.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
@@ -10,11 +10,14 @@ use highwater_cluster_client::admin::{ClientProperties, Cluster};
 use highwater_config::read_properties_file;
 use tokio::net::TcpStream;
 
+use super::local_cluster::{open_neighbours, survivors};
 use crate::cluster_options::CLIENT_ID;
 use crate::error::warn;
 use crate::properties::client_properties;
 
 const LOCAL_BROKER: &str = "127.0.0.1:9092";
+/// Where `highwater cluster` keeps its data by default.
+const LOCAL_CLUSTER: &str = "highwater-cluster";
 const SERVER_VARIABLE: &str = "HIGHWATER_BOOTSTRAP_SERVER";
 const CONFIG_VARIABLE: &str = "HIGHWATER_COMMAND_CONFIG";
 /// How many times to try connecting, [`PAUSE`] apart, so that a broker that is still starting can open its port.
@@ -47,20 +50,52 @@ impl Connection {
         self.given_address().unwrap_or(LOCAL_BROKER.to_owned())
     }
 
-    /// As [`address`](Self::address), but fails quickly if that is the default and no broker listens there. A client
-    /// would retry for a minute.
+    /// As [`address`](Self::address), but if that is the default and no broker listens there, the other brokers of its
+    /// cluster. Without any it fails quickly, where a client would retry for a minute.
     pub(crate) async fn checked_address(&self) -> Result<String> {
         if self.given_address().is_none() && self.has_other_servers() {
             warn(&format!(
                 "The property bootstrap.servers is not used. Connecting to {LOCAL_BROKER}; add -b for another address."
             ));
         }
-        if self.given_address().is_none() && !has_local_broker().await {
-            bail!(
-                "highwater finds no broker at {LOCAL_BROKER}: start one with `highwater`, or add --bootstrap-server HOST:PORT"
-            );
+        if let Some(address) = self.live_address().await? {
+            return Ok(address);
         }
-        Ok(self.address())
+        match open_neighbours().await.first() {
+            Some(other) => bail!(
+                "highwater finds no broker at {LOCAL_BROKER}. If your cluster has one at {other}, add --bootstrap-server {other}"
+            ),
+            None if Path::new(LOCAL_CLUSTER).is_dir() => bail!(
+                "highwater finds no broker at {LOCAL_BROKER}: start the brokers in ./{LOCAL_CLUSTER} again, or add --bootstrap-server HOST:PORT"
+            ),
+            None => bail!(
+                "highwater finds no broker at {LOCAL_BROKER}: start one with `highwater`, or add --bootstrap-server HOST:PORT"
+            ),
+        }
+    }
+
+    /// The address that was given, or else the default if a broker listens there, or else the other brokers of its cluster.
+    pub(crate) async fn live_address(&self) -> Result<Option<String>> {
+        if self.given_address().is_some() || has_local_broker().await {
+            return Ok(Some(self.address()));
+        }
+        let neighbours = open_neighbours().await;
+        // An answer in plaintext is no reason to send a login to an address that the user has not named.
+        let may_have_login = self.file(None).is_some()
+            || self
+                .command_property
+                .iter()
+                .any(|property| property.contains("security.protocol"));
+        if neighbours.is_empty() || may_have_login {
+            return Ok(None);
+        }
+        let found = Box::pin(survivors(LOCAL_BROKER, &neighbours)).await?;
+        if let Some(others) = &found {
+            warn(&format!(
+                "The broker at {LOCAL_BROKER} is down; using {others} of the same cluster."
+            ));
+        }
+        Ok(found)
     }
 
     /// The file of client properties. `deprecated` is the value of an older name of `--command-config`.

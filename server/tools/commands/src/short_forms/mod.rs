@@ -7,6 +7,7 @@ mod arguments;
 mod changes;
 mod connection;
 mod list;
+mod local_cluster;
 
 use std::ffi::OsString;
 use std::io::Write;

@@ -1,19 +1,24 @@
 //! `topics --describe`: fetches topics and their partitions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
 use anyhow::{Result, anyhow, ensure};
 use highwater_cluster::topic_name::is_internal;
-use highwater_cluster_client::admin::{Cluster, ResourceType, TopicDescription, TopicPartition};
+use highwater_cluster_client::admin::{
+    Cluster, KafkaError, ResourceType, TopicDescription, TopicPartition,
+};
+use highwater_cluster_client::outage;
 use highwater_storage::types::TopicId;
 use uuid::Uuid;
 
 use super::arguments::TopicsArguments;
 use super::print::{Filter, TopicView, settings};
-use super::reassignments::list_reassignments;
+use super::reassignments::{Reassignment, list_reassignments};
 use super::selection::existing;
+use crate::error::warn;
 use crate::java_order::hash_map_order;
+use crate::short_forms::Style;
 
 /// The default of `--partition-size-limit-per-response`.
 const PARTITIONS_PER_RESPONSE: i32 = 2000;
@@ -40,7 +45,7 @@ pub(super) async fn describe(
             partitions.map(|partition| TopicPartition::new(&topic.name, partition.partition))
         })
         .collect();
-    let reassignments = match list_reassignments(cluster, Some(&partitions)).await {
+    let reassignments = match reassignments(cluster, &partitions, arguments.style).await {
         Ok(reassignments) => reassignments,
         Err(error) if error.is_unsupported() => Default::default(),
         Err(error) => return Err(error.into()),
@@ -56,6 +61,30 @@ pub(super) async fn describe(
         view.print(filter, out)?;
     }
     Ok(())
+}
+
+/// This is the only part of a description that needs the controller. Kafka's tool fails without it.
+async fn reassignments(
+    cluster: &Cluster,
+    partitions: &[TopicPartition],
+    style: Style,
+) -> Result<BTreeMap<TopicPartition, Reassignment>, KafkaError> {
+    let mut listing = Box::pin(list_reassignments(cluster, Some(partitions)));
+    tokio::select! {
+        biased;
+        listed = &mut listing => return listed,
+        () = outage::until_no_controller() => {}
+    }
+    match style {
+        Style::Short => {
+            warn("Showing what the broker last knew, without reassignments.");
+            Ok(BTreeMap::new())
+        }
+        Style::Kafka => {
+            warn("`highwater topics describe` shows what the broker last knew, without waiting.");
+            listing.await
+        }
+    }
 }
 
 /// The topics in the order in which Kafka's tool prints them.

@@ -4,12 +4,14 @@ use std::io::Write;
 
 use anyhow::{Result, bail};
 use clap::Args;
+use highwater_cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_cluster_client::admin::{Cluster, REQUEST_TIMEOUT_MS};
 use highwater_host::clock::now_ms;
 use kafka_protocol::messages::ListTransactionsRequest;
 use kafka_protocol::protocol::StrBytes;
 
 use super::failure::failed_to;
+use crate::error::warn;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order_by, partition_hash};
 use crate::lists::joined;
 use crate::table::Table;
@@ -37,6 +39,14 @@ impl List {
             .list_transactions(&request)
             .await
             .map_err(failed_to("list transactions"))?;
+        if let Some(outage) = cluster
+            .missing_coordinators(TRANSACTION_STATE_TOPIC, None)
+            .await?
+        {
+            warn(&format!(
+                "{outage} The transactions that are stored there have no coordinator, and are not listed."
+            ));
+        }
         let mut table = Table::new(&listed);
         table.column("TransactionalId", |(_, state)| &state.transactional_id.0);
         table.column("Coordinator", |(coordinator, _)| coordinator);

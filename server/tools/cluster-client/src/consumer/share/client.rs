@@ -19,6 +19,7 @@ use super::session::{Found, Request, Session};
 use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition};
 use crate::consumer::client::{CLOSE_TIMEOUT, METADATA_INTERVAL};
 use crate::consumer::{Received, records};
+use crate::outage::{Wait, WaitKind};
 use crate::warnings::warn;
 
 /// A record that the consumer holds until the record is acknowledged, its lock expires, or the consumer closes.
@@ -122,6 +123,7 @@ impl ShareConsumer {
         &mut self,
         deadline: Option<Instant>,
     ) -> Result<Option<Delivery>, KafkaError> {
+        let mut idle = None;
         loop {
             if let Some(delivery) = self.deliveries.pop_front() {
                 return Ok(Some(delivery));
@@ -129,6 +131,7 @@ impl ShareConsumer {
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return Ok(None);
             }
+            idle.get_or_insert_with(|| Wait::begin(WaitKind::Idle));
             let wake = [self.beat(), self.look_up(), deadline];
             let wake = wake.into_iter().flatten().min();
             self.ask_leaders(self.member.assigned.clone());

@@ -38,8 +38,6 @@ mod short_forms_records;
 mod short_forms_schemas;
 mod starting;
 mod stored_data;
-mod stored_data_later;
-mod stored_data_removals;
 mod stored_nodes;
 #[path = "../support/mod.rs"]
 mod support;

@@ -64,10 +64,6 @@ impl Three {
         }
     }
 
-    pub(crate) fn start(&self) -> Vec<Running> {
-        Running::start_all([0, 1, 2].map(|node| self.command(node)))
-    }
-
     pub(crate) fn command(&self, node: usize) -> Command {
         let id = node + 1;
         let (broker, login) = (self.layout.broker(id), self.layout.login(id));

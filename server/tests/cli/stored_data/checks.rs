@@ -1,76 +1,20 @@
-//! Data that earlier releases wrote opens with every record, setting and offset.
+//! What a broker has to answer for each part of an archive.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::Path;
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{Batches, DecompressLimits, decode_records};
-use highwater_storage::{LogConfig, LogManager, LogManagerSettings, TopicPartition};
+use serde_json::json;
 use tempfile::TempDir;
+use test_kit::http::HttpClient;
 use test_kit::wait::until_ok;
 
-use super::process::{self, printed, reserve_port, run, stderr};
-use super::stored_nodes::{Three, start, unpack};
+use super::expected::{Expected, WITH_REMOVALS};
+use crate::process::{self, printed, run, stderr};
 
-/// The dynamic settings in the archives of a release, by the arguments that describe them.
-pub(super) type Settings = &'static [(&'static str, &'static str)];
-
-const SET: (&str, &str) = (
-    "topics --entity-name set",
-    "max.message.bytes=2000000 retention.ms=-1 segment.bytes=1048576",
-);
-const SETTINGS_OF_2EDCB69: Settings = &[
-    ("topics --entity-name plain", ""),
-    (
-        "topics --entity-name compacted",
-        "cleanup.policy=compact min.cleanable.dirty.ratio=0.01 segment.bytes=1048576",
-    ),
-    SET,
-    (
-        "brokers --entity-default",
-        "log.cleaner.threads=2 min.insync.replicas=1",
-    ),
-];
-pub(super) const SETTINGS_OF_C3DABFF: Settings = &[
-    ("topics --entity-name plain", "retention.ms=-1"),
-    ("topics --entity-name ledger", "retention.ms=-1"),
-    (
-        "topics --entity-name compacted",
-        "cleanup.policy=compact min.cleanable.dirty.ratio=0.01 segment.bytes=1048576",
-    ),
-    SET,
-    (
-        "brokers --entity-default",
-        "log.cleaner.threads=2 log.retention.ms=-1 min.insync.replicas=1",
-    ),
-];
-
-/// Topics that lack some of their offsets. They are not in [`Expected::partitions`], and have checks of their own.
-pub(super) const WITH_REMOVALS: [&str; 2] = ["swept", "trimmed"];
-
-/// What the release that wrote an archive reports for it.
-pub(super) struct Expected {
-    pub(super) topic_ids: &'static [&'static str],
-    pub(super) settings: Settings,
-    /// Topic, partition and end offset, sorted.
-    pub(super) partitions: &'static [(&'static str, u8, usize)],
-    /// Group, topic, partition and offset, sorted.
-    pub(super) committed: &'static [&'static str],
-}
-
-impl Expected {
-    /// The only segment of each of the partitions.
-    pub(super) fn segments(&self, log_dir: &Path) -> Vec<Vec<u8>> {
-        let segments = self.partitions.iter().map(|(topic, partition, _)| {
-            let path = log_dir.join(format!("{topic}-{partition}/00000000000000000000.log"));
-            std::fs::read(path).expect("the segment")
-        });
-        segments.collect()
-    }
-}
-
-pub(super) fn tool(broker: SocketAddr, arguments: &str) -> String {
+pub(crate) fn tool(broker: SocketAddr, arguments: &str) -> String {
     // `transactions` wants the server before its command.
     let line = arguments.replacen(' ', &format!(" --bootstrap-server {broker} "), 1);
     let output = run(&line.split_whitespace().collect::<Vec<_>>());
@@ -103,7 +47,7 @@ fn printed_records(segment: &[u8]) -> Vec<Option<String>> {
     lines
 }
 
-pub(super) fn wait_until_in_sync(broker: SocketAddr) {
+pub(crate) fn wait_until_in_sync(broker: SocketAddr) {
     for filter in ["unavailable", "under-replicated"] {
         until_ok(&format!("no partition is {filter}"), || {
             let partitions = tool(broker, &format!("topics --describe --{filter}-partitions"));
@@ -112,7 +56,7 @@ pub(super) fn wait_until_in_sync(broker: SocketAddr) {
     }
 }
 
-pub(super) fn wait_for_level(broker: SocketAddr, feature: &str, level: &str) {
+pub(crate) fn wait_for_level(broker: SocketAddr, feature: &str, level: &str) {
     until_ok(&format!("{feature} is {level}"), || {
         let text = printed(&format!("features --bootstrap-server {broker} describe"))?;
         let mut words = text.split_whitespace().skip_while(|word| *word != feature);
@@ -124,7 +68,7 @@ pub(super) fn wait_for_level(broker: SocketAddr, feature: &str, level: &str) {
 pub(super) fn assert_served(broker: SocketAddr, expected: &Expected, segments: &[Vec<u8>]) {
     wait_until_in_sync(broker);
     let topics = tool(broker, "topics --describe --exclude-internal");
-    for id in expected.topic_ids {
+    for id in expected.topic_ids.split(' ') {
         assert!(topics.contains(id), "{id} in {topics}");
     }
     for (entity, settings) in expected.settings {
@@ -184,7 +128,7 @@ pub(super) fn assert_served(broker: SocketAddr, expected: &Expected, segments: &
 }
 
 /// A member in the consumer protocol goes on where the classic group has committed, and commits nothing itself.
-fn assert_consumer_protocol_resumes(broker: SocketAddr) {
+pub(super) fn assert_consumer_protocol_resumes(broker: SocketAddr) {
     let properties = [
         "group.protocol=consumer",
         "enable.auto.commit=false",
@@ -214,7 +158,7 @@ fn assert_consumer_protocol_resumes(broker: SocketAddr) {
 }
 
 /// The transactions of `books` wrote ten records to each partition of `ledger`, and every second one was aborted.
-fn assert_transactions_kept(broker: SocketAddr, log_dir: &Path) {
+pub(super) fn assert_transactions_kept(broker: SocketAddr, log_dir: &Path) {
     for partition in [0, 1] {
         let from = format!("--topic ledger --partition {partition}");
         let range = "--offset earliest --max-messages 50 --timeout-ms 60000";
@@ -237,46 +181,7 @@ fn assert_transactions_kept(broker: SocketAddr, log_dir: &Path) {
     );
 }
 
-/// A broker forgets a producer after 25 days at most. So the logs are opened here, as on the day on which they were written.
-#[test]
-fn stored_producers_are_known_until_they_expire() {
-    for (archive, log_dir, written_ms) in [
-        ("one-c3dabff.tar.gz", "one", 1_798_261_200_000),
-        ("three-c3dabff.tar.gz", "three/broker-1", 1_798_261_200_000),
-        ("one-da0f3e6.tar.gz", "one", 1_798_444_800_000),
-        ("three-da0f3e6.tar.gz", "three/broker-1", 1_798_444_800_000),
-    ] {
-        let dir = unpack(archive);
-        let settings = LogManagerSettings {
-            log_dirs: vec![dir.path().join(log_dir)],
-            ..LogManagerSettings::default()
-        };
-        let logs = LogManager::open(settings).expect("opened");
-        let in_doubt = logs.load_logs(&|_| LogConfig::default(), written_ms);
-        assert!(in_doubt.is_empty());
-        for partition in [0, 1] {
-            let log = logs
-                .get(&TopicPartition::new("ledger", partition))
-                .expect("a log");
-            let producers = log.active_producers().into_iter();
-            let producers = producers.map(|it| {
-                (
-                    it.producer_id,
-                    it.producer_epoch,
-                    it.last_sequence,
-                    it.current_txn_start_offset,
-                )
-            });
-            assert_eq!(
-                Vec::from_iter(producers),
-                [(1000, 0, 99, None)],
-                "{archive}"
-            );
-        }
-    }
-}
-
-pub(super) fn last_row(table: &str) -> Vec<&str> {
+fn last_row(table: &str) -> Vec<&str> {
     table
         .lines()
         .last()
@@ -285,14 +190,7 @@ pub(super) fn last_row(table: &str) -> Vec<&str> {
         .collect()
 }
 
-/// What the archives of c3dabff hold beyond records, settings and offsets.
-pub(super) fn assert_additions_of_c3dabff(
-    broker: SocketAddr,
-    login: SocketAddr,
-    dir: &TempDir,
-    log_dir: &Path,
-) {
-    assert_transactions_kept(broker, log_dir);
+pub(super) fn assert_clients_kept(broker: SocketAddr, login: SocketAddr, dir: &TempDir) {
     let listed = tool(broker, "groups --list --group-type consumer");
     assert_eq!(last_row(&listed), ["auditors", "Consumer", "consumer"]);
     assert_eq!(
@@ -312,6 +210,9 @@ pub(super) fn assert_additions_of_c3dabff(
         let listed = process::tool(&login.to_string(), &line);
         assert_eq!(listed.is_ok(), is_right, "{listed:?}");
     }
+}
+
+pub(super) fn wait_for_latest_features(broker: SocketAddr) {
     wait_for_level(broker, "transaction.version", "2");
     wait_for_level(broker, "group.version", "1");
     wait_for_level(broker, "share.version", "2");
@@ -331,82 +232,82 @@ pub(super) fn assert_metadata_grows(broker: SocketAddr, is_first_start: bool) {
     }
 }
 
-#[test]
-fn a_killed_broker_of_2edcb69_opens_whole() {
-    let dir = unpack("one-2edcb69.tar.gz");
-    let log_dir = dir.path().join("one");
-    let expected = Expected {
-        topic_ids: &[
-            "TD4Fh6LQRFq9WLGr9FJjCg",
-            "PxKTTltCTGaPC8JQM8rARg",
-            "39Lh0fbMSUqJ-TYwOYl9RQ",
-        ],
-        settings: SETTINGS_OF_2EDCB69,
-        partitions: &[
-            ("compacted", 0, 321),
-            ("compacted", 1, 279),
-            ("plain", 0, 0),
-            ("plain", 1, 1216),
-            ("plain", 2, 784),
-            ("set", 0, 3000),
-        ],
-        committed: &[
-            "readers plain 0 0",
-            "readers plain 1 1216",
-            "readers plain 2 18",
-        ],
-    };
-    let segments = expected.segments(&log_dir);
-    let (_reserved, address) = reserve_port();
-    // The second start reads what the first has made of the files.
-    for (transaction_version, group_version) in [("2", "1"), ("0", "0")] {
-        let broker = start(&log_dir, &[&format!("listeners=PLAINTEXT://{address}")]);
-        assert_served(address, &expected, &segments);
-        // The features are new to this folder. Turned off by the operator, they stay off.
-        wait_for_level(address, "transaction.version", transaction_version);
-        wait_for_level(address, "group.version", group_version);
-        let features = "--feature transaction.version --feature group.version";
-        let disable = format!("features --bootstrap-server {address} disable {features}");
-        assert!(run(&Vec::from_iter(disable.split(' '))).status.success());
-        broker.stop();
-        assert!(expected.segments(&log_dir) == segments);
-    }
+/// The share group `workers` has accepted the first 30 records of `jobs`.
+pub(super) fn assert_share_group_resumes(broker: SocketAddr) {
+    let group = "--group workers";
+    let described = tool(
+        broker,
+        &format!("share-groups --describe {group} --timeout 60000"),
+    );
+    assert_eq!(last_row(&described), ["workers", "jobs", "0", "30", "20"]);
+    let settings = tool(
+        broker,
+        "configs --describe --entity-type groups --entity-name workers",
+    );
+    assert!(
+        settings.contains("share.auto.offset.reset=earliest"),
+        "{settings}"
+    );
+    // Released, so that the next start finds it again.
+    let one = "--max-messages 1 --release --timeout-ms 120000";
+    let read = tool(
+        broker,
+        &format!("console-share-consumer --topic jobs {group} {one}"),
+    );
+    assert_eq!(read, "job-30\n");
 }
 
-#[test]
-fn a_stopped_cluster_of_2edcb69_opens_whole() {
-    let dir = unpack("three-2edcb69.tar.gz");
-    let three = Three::new(&dir);
-    let expected = Expected {
-        topic_ids: &[
-            "c5390YHGRVeAmAWY_FXF2Q",
-            "yJStZypOR_mpunWyBMGcug",
-            "blQc-Hm7R7qEwrLoYClpeQ",
-        ],
-        settings: SETTINGS_OF_2EDCB69,
-        partitions: &[
-            ("compacted", 0, 321),
-            ("compacted", 1, 279),
-            ("plain", 0, 0),
-            ("plain", 1, 91),
-            ("plain", 2, 1909),
-            ("set", 0, 3000),
-        ],
-        committed: &["readers plain 0 0", "readers plain 2 1234"],
+pub(super) fn assert_registry_kept(broker: SocketAddr, registry: SocketAddr) {
+    let call = |route: &str, body: &str| {
+        let mut client = HttpClient::connect(registry).expect("connected");
+        client
+            .call(route, body)
+            .and_then(|response| response.json())
+            .expect("JSON")
     };
-    let segments = expected.segments(&three.log_dirs[0]);
-    // The second start follows a kill of all three.
-    for address in [1, 2].map(|id| three.layout.broker(id)) {
-        let running = three.start();
-        assert_served(address, &expected, &segments);
-        wait_for_level(address, "transaction.version", "2");
-        wait_for_level(address, "group.version", "1");
-        wait_for_level(address, "share.version", "2");
-        wait_for_level(address, "streams.version", "1");
-        assert_consumer_protocol_resumes(address);
-        drop(running);
-        for log_dir in &three.log_dirs {
-            assert!(expected.segments(log_dir) == segments, "{log_dir:?}");
-        }
+    let get = |path: &str| call(&format!("GET {path}"), "");
+    assert_eq!(get("/subjects"), json!(["avro", "json", "protobuf"]));
+    assert_eq!(get("/subjects/gone/versions/1?deleted=true")["id"], 4);
+    assert_eq!(get("/config/avro")["compatibilityLevel"], "FULL");
+    for (subject, id, guid) in [
+        ("avro", 1, "5d9b4417-c7c6-4e3b-5a1a-5d686baf5aac"),
+        ("protobuf", 2, "0989df9b-f88e-9442-99ed-e40b0506da87"),
+        ("json", 3, "e2eda8c5-5d4a-c644-4357-9bf3a1680e3a"),
+    ] {
+        let stored = get(&format!("/schemas/ids/{id}"));
+        let by_text = json!({"schema": stored["schema"], "schemaType": subject.to_uppercase()});
+        let found = call(&format!("POST /subjects/{subject}"), &by_text.to_string());
+        assert_eq!((&found["id"], &found["guid"]), (&json!(id), &json!(guid)));
     }
+    let typed = printed(&format!("consume typed -b {broker} --from-beginning -e"));
+    assert_eq!(typed, Ok("{\"item\":\"tea\"}\n".repeat(3)));
+}
+
+pub(super) fn assert_removals_kept(broker: SocketAddr) {
+    let offsets = |time: &str| {
+        WITH_REMOVALS.map(|topic| {
+            tool(
+                broker,
+                &format!("get-offsets --topic {topic} --time {time}"),
+            )
+        })
+    };
+    assert_eq!(offsets("earliest"), ["swept:0:0\n", "trimmed:0:20\n"]);
+    assert_eq!(offsets("latest"), ["swept:0:29\n", "trimmed:0:29\n"]);
+    let consume = |topic: &str, format: &str| {
+        printed(&format!(
+            "consume {topic} -b {broker} --from-beginning -e -f {format}"
+        ))
+        .expect("read")
+    };
+    // Neither the key `gone` nor its tombstone is back.
+    let swept = consume("swept", "%k=%s,");
+    let table = swept
+        .split_terminator(',')
+        .map(|it| it.split_once('=').expect("a record"));
+    assert_eq!(
+        Vec::from_iter(BTreeMap::from_iter(table)),
+        [("stays", "new"), ("tick", "tock")]
+    );
+    assert_eq!(consume("trimmed", "%o,"), "20,21,22,23,24,25,26,27,28,");
 }

@@ -13,6 +13,7 @@ mod initial_data;
 mod initial_topics;
 mod kafka_volumes;
 mod layout;
+mod local_cluster;
 mod memory_limit;
 mod nodes;
 mod other_images;

@@ -13,6 +13,7 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
 
 use super::plan::NodePlan;
+use super::write_file;
 use crate::cli::secure;
 use crate::cli::settings::is_config_variable;
 
@@ -36,6 +37,8 @@ pub(super) enum NodeEvent {
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) pid: u32,
+    /// Has the pid until this is dropped.
+    pid_file: PathBuf,
     stdin: Option<ChildStdin>,
 }
 
@@ -44,7 +47,7 @@ impl Node {
     /// to `on_log` and tells `events` what becomes of it. `log` are the arguments about what it logs.
     ///
     /// # Errors
-    /// When the process cannot be started.
+    /// When the process cannot be started, or its pid file cannot be written.
     pub(super) fn start(
         plan: &NodePlan,
         cluster_id: &str,
@@ -67,11 +70,26 @@ impl Node {
             // Nobody listens any more when this process ends.
             let _ = events.send(NodeEvent::Exited { id, status }).await;
         });
-        Ok(Node { pid, stdin })
+        let pid_file = plan.properties_file.with_extension("pid");
+        write_file(&pid_file, &format!("{pid}\n"))?;
+        Ok(Node {
+            pid,
+            pid_file,
+            stdin,
+        })
     }
 
     pub(super) fn stop(&mut self) {
         self.stdin = None;
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        if let Err(error) = std::fs::remove_file(&self.pid_file) {
+            let file = self.pid_file.display();
+            print_line("cluster", &format!("cannot remove {file}: {error}"));
+        }
     }
 }
 
@@ -154,7 +172,9 @@ mod tests {
         let plan = NodePlan {
             id: 1,
             name: "broker-1".to_owned(),
-            address: "127.0.0.1:1".to_owned(),
+            is_broker: true,
+            is_controller: true,
+            address: ([127, 0, 0, 1], 1).into(),
             properties_file: PathBuf::from("/data/broker-1.properties"),
             properties: String::new(),
             log_dir: PathBuf::from("/data/broker-1"),

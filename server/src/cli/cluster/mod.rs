@@ -1,12 +1,14 @@
 //! `highwater cluster`: several brokers on this machine as child processes, the shortest way to see replication.
 
 pub(super) mod children;
+mod folder;
+mod outage;
 mod plan;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{ExitCode, ExitStatus};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
@@ -19,7 +21,11 @@ use highwater_storage::log_manager::is_in_use;
 use tokio::sync::mpsc;
 
 use self::children::{Node, NodeEvent, print_line};
-use self::plan::{ClusterPlan, NodePlan};
+use self::folder::StoredCluster;
+use self::outage::{Outages, PROBE_INTERVAL};
+use self::plan::{
+    ClusterPlan, Controllers, FIRST_DEDICATED_ID, MAX_CONTROLLERS, NodePlan, node_name,
+};
 use super::secure::{self, Mode, Secured, SecurityArguments};
 use super::shortcuts::{CONSOLE_PORT, REGISTRY_PORT, Topics, is_among, topic_variables};
 use super::signals::StopSignals;
@@ -32,11 +38,16 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// How the cluster is started.
 #[derive(Debug, Clone, Args)]
 pub(super) struct ClusterArguments {
-    /// Number of brokers; the first 1, 3 or 5 are also controllers
+    /// Number of brokers; without --controllers, the first 1, 3 or 5 are also controllers
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=99))]
     brokers: u16,
 
-    /// Directory for the data directories broker-1, broker-2 ... and their properties files
+    /// Run N controllers as processes of their own, so that any number of brokers can fail; a data directory keeps the
+    /// controllers that it was created with
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=i64::from(MAX_CONTROLLERS)))]
+    controllers: Option<u16>,
+
+    /// Directory for the data directories broker-1, broker-2 ... and their .properties and .pid files
     #[arg(long, value_name = "DIR", default_value = "./highwater-cluster")]
     data_dir: PathBuf,
 
@@ -44,7 +55,7 @@ pub(super) struct ClusterArguments {
     #[arg(long, value_name = "PORT", default_value_t = 9092, value_parser = clap::value_parser!(u16).range(1..))]
     port: u16,
 
-    /// Set a configuration key on every broker
+    /// Set a configuration key on every node
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
 
@@ -102,12 +113,22 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         registry.is_none() || !is_among("schema.registry.listeners", &arguments.overrides),
         "--schema-registry sets schema.registry.listeners for each broker: remove the --override of that key"
     );
+    let data_dir = std::path::absolute(&arguments.data_dir)?;
+    let stored = StoredCluster::read(&data_dir, arguments.brokers)?;
+    let controllers = match (&stored, arguments.controllers) {
+        (Some(stored), wanted) => stored
+            .controllers(wanted)
+            .with_context(|| data_dir.display().to_string())?,
+        (None, Some(count)) => Controllers::Dedicated(count),
+        (None, None) => Controllers::Combined,
+    };
     let plan = ClusterPlan {
         first_registry_port: registry.map(|port| port.unwrap_or(REGISTRY_PORT)),
         first_console_port: arguments.console.map(|port| port.unwrap_or(CONSOLE_PORT)),
         brokers: arguments.brokers,
         first_port: arguments.port,
-        data_dir: std::path::absolute(&arguments.data_dir)?,
+        controllers,
+        data_dir,
         overrides: arguments.overrides()?,
     };
     let mut nodes = plan.nodes().map_err(anyhow::Error::msg)?;
@@ -123,7 +144,7 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         bail!("port {port} is needed twice: choose other ports with --schema-registry=PORT");
     }
     let secured = secure_nodes(arguments, &mut nodes)?;
-    let cluster_id = cluster_id(&nodes)?;
+    let cluster_id = stored.map_or_else(log_dirs::new_cluster_id, |stored| stored.id);
     // Before anything is written: the files say where the nodes that run now are.
     for node in &nodes {
         if is_in_use(&node.log_dir)? {
@@ -141,7 +162,7 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
     for node in &nodes {
         match secured {
             Some(_) => secure::write(&node.properties_file, &node.properties, Mode::Owner)?,
-            None => write_properties(&node.properties_file, &node.properties)?,
+            None => write_file(&node.properties_file, &node.properties)?,
         }
         let log: Vec<&str> = match &arguments.log {
             Some(filter) => vec!["--log", filter],
@@ -152,34 +173,50 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         let started = Node::start(node, &cluster_id, &log, print, &sender)?;
         running.insert(node.id, started);
     }
+    let on_ready = |running: &BTreeMap<u16, Node>| {
+        print_ready(&plan, &nodes, running, secured.as_ref(), began.elapsed());
+    };
+    let code = watch(&nodes, &mut running, &mut events, &mut signals, on_ready).await;
+    stop(running, &mut events, &mut signals).await;
+    Ok(code)
+}
+
+/// Reports what becomes of the nodes until a signal comes or none is left, and returns the exit code.
+async fn watch(
+    nodes: &[NodePlan],
+    running: &mut BTreeMap<u16, Node>,
+    events: &mut mpsc::Receiver<NodeEvent>,
+    signals: &mut StopSignals,
+    on_ready: impl Fn(&BTreeMap<u16, Node>),
+) -> ExitCode {
+    let mut outages = Outages::new(nodes);
     let mut waiting = nodes.len();
-    let code = loop {
+    // Dedicated controllers wait for their brokers to return, unless those have failed to start.
+    while outages.running().any(|node| node.is_broker || waiting == 0) {
         tokio::select! {
             received = signals.next() => {
                 print_line("cluster", &format!("{}: stopping", received.name));
-                break ExitCode::SUCCESS;
+                return ExitCode::SUCCESS;
             }
+            () = tokio::time::sleep(PROBE_INTERVAL), if outages.is_watching() => outages.probe(),
             Some(event) = events.recv() => match event {
                 NodeEvent::Ready { id, line } => {
-                    print_line(&name(id), &line);
+                    print_line(&node_name(id), &line);
                     waiting = waiting.saturating_sub(1);
                     if waiting == 0 {
-                        print_ready(&plan, &nodes, &running, secured.as_ref(), began.elapsed());
+                        on_ready(running);
                     }
                 }
                 NodeEvent::Exited { id, status } => {
                     running.remove(&id);
-                    report_exit(&nodes, id, status);
-                    if running.is_empty() {
-                        print_line("cluster", "no broker is left running");
-                        break ExitCode::from(FAILURE);
-                    }
+                    let how = status.map_or_else(|error| error.to_string(), |status| status.to_string());
+                    outages.on_exited(id, &how);
                 }
             },
         }
-    };
-    stop(running, &mut events, &mut signals).await;
-    Ok(code)
+    }
+    print_line("cluster", "no broker is left running");
+    ExitCode::from(FAILURE)
 }
 
 /// Adds what `--tls` and `--sasl` stand for to the files of the nodes, so that no password is on their command lines.
@@ -210,11 +247,15 @@ async fn stop(
     signals: &mut StopSignals,
 ) {
     let stopping_since = tokio::time::Instant::now();
-    for node in running.values_mut() {
-        node.stop();
-    }
     let all_ended = async {
         while !running.is_empty() {
+            // Dedicated controllers stop last, because a broker's controlled shutdown needs them.
+            let has_brokers = running.keys().any(|id| *id < FIRST_DEDICATED_ID);
+            for (id, node) in &mut running {
+                if *id < FIRST_DEDICATED_ID || !has_brokers {
+                    node.stop();
+                }
+            }
             match events.recv().await {
                 Some(NodeEvent::Exited { id, .. }) => drop(running.remove(&id)),
                 Some(NodeEvent::Ready { .. }) => {}
@@ -231,20 +272,6 @@ async fn stop(
     }
 }
 
-fn name(id: u16) -> String {
-    format!("broker-{id}")
-}
-
-/// The id that the data folders have already, or a new one.
-fn cluster_id(nodes: &[NodePlan]) -> anyhow::Result<String> {
-    for node in nodes {
-        if let Some(id) = log_dirs::read_cluster_id(&node.log_dir)? {
-            return Ok(id);
-        }
-    }
-    Ok(log_dirs::new_cluster_id())
-}
-
 /// Whether nobody listens on these ports. Else brokers that have theirs would wait for those that do not start.
 fn check_ports(ports: impl Iterator<Item = u16>, flag: &str) -> anyhow::Result<()> {
     for port in ports {
@@ -254,7 +281,7 @@ fn check_ports(ports: impl Iterator<Item = u16>, flag: &str) -> anyhow::Result<(
     Ok(())
 }
 
-fn write_properties(file: &Path, text: &str) -> anyhow::Result<()> {
+fn write_file(file: &Path, text: &str) -> anyhow::Result<()> {
     std::fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
 }
 
@@ -269,13 +296,14 @@ fn print_ready(
     let bootstrap = plan.bootstrap_servers();
     let mut text = format!(
         "\nA cluster of {} brokers is ready ({} ms), data in {}\n",
-        nodes.len(),
+        plan.brokers,
         took.as_millis(),
         plan.data_dir.display()
     );
+    let width = nodes.iter().map(|node| node.name.len()).max().unwrap_or(0);
     for node in nodes {
         let pid = running.get(&node.id).map_or(0, |node| node.pid);
-        text += &format!("  {}  {}  pid {pid}\n", node.name, node.address);
+        text += &format!("  {:width$}  {}  pid {pid}\n", node.name, node.address);
     }
     if let Some(port) = plan.first_console_port {
         text += &format!("Console on http://127.0.0.1:{port}/\n");
@@ -293,22 +321,9 @@ fn print_ready(
          {program} topics create orders --partitions 3 --replication-factor {}{options}\n{}  \
          kill -9 <pid> of one, then {program} topics describe orders{options}\n\
          Ctrl-C stops all.\n\n",
-        nodes.len().min(3),
+        plan.brokers.min(3),
         super::ready::examples(&bootstrap, secured, "orders")
     );
     // A reader that has gone away does not matter.
     print(&text);
-}
-
-/// Tells that a broker has ended, and how it is started again.
-fn report_exit(nodes: &[NodePlan], id: u16, status: std::io::Result<ExitStatus>) {
-    let how = status.map_or_else(|error| error.to_string(), |status| status.to_string());
-    print_line(&name(id), &format!("ended: {how}"));
-    if let Some(node) = nodes.iter().find(|node| node.id == id) {
-        let file = node.properties_file.display();
-        print_line(
-            &name(id),
-            &format!("start it again with: highwater start {file}"),
-        );
-    }
 }

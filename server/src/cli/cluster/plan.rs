@@ -1,20 +1,33 @@
 //! Which nodes a cluster on one machine has, and the settings of each: from the arguments alone.
 
 use std::fmt::Write as _;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 /// Every client listener is this many ports after the one before it; the controller listener lies between.
 const PORTS_PER_NODE: u16 = 2;
 /// More controllers than this make a quorum slower, not safer.
-const MAX_CONTROLLERS: u16 = 5;
+pub(super) const MAX_CONTROLLERS: u16 = 5;
+/// The id of the first dedicated controller, above that of any broker.
+pub(super) const FIRST_DEDICATED_ID: u16 = 101;
 /// Copies that a topic has unless it asks for another number.
 const REPLICATION_FACTOR: u16 = 3;
+
+/// Which nodes are the controllers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Controllers {
+    /// The first 1, 3 or 5 brokers.
+    Combined,
+    /// So many nodes that are not brokers.
+    Dedicated(u16),
+}
 
 /// What a cluster is made from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct ClusterPlan {
-    /// How many brokers; the first 1, 3 or 5 of them are controllers too.
     pub(super) brokers: u16,
+    pub(super) controllers: Controllers,
     /// Client port of the first broker.
     pub(super) first_port: u16,
     /// With `--console`, the HTTP port of the first broker.
@@ -33,8 +46,10 @@ pub(super) struct NodePlan {
     pub(super) id: u16,
     /// Name of its folder and prefix of its log lines.
     pub(super) name: String,
-    /// What clients connect to.
-    pub(super) address: String,
+    pub(super) is_broker: bool,
+    pub(super) is_controller: bool,
+    /// What clients connect to, or the only listener of a dedicated controller.
+    pub(super) address: SocketAddr,
     /// Its data folder.
     pub(super) log_dir: PathBuf,
     pub(super) properties_file: PathBuf,
@@ -48,7 +63,9 @@ impl ClusterPlan {
     /// # Errors
     /// A sentence, when the ports do not fit below 65536 or an override is no `key=value`.
     pub(super) fn nodes(&self) -> Result<Vec<NodePlan>, String> {
-        let ports_after_first = PORTS_PER_NODE.checked_mul(self.brokers);
+        let voters = self.voters();
+        let ports_after_first =
+            PORTS_PER_NODE.checked_mul(self.brokers.max(voters.end - voters.start));
         ports_after_first
             .and_then(|ports| self.first_port.checked_add(ports))
             .ok_or_else(|| {
@@ -60,7 +77,11 @@ impl ClusterPlan {
         if let Some(text) = self.overrides.iter().find(|text| !text.contains('=')) {
             return Err(highwater_config::ConfigError::malformed_override(text).to_string());
         }
-        Ok((1..=self.brokers).map(|id| self.node(id)).collect())
+        let dedicated = voters.filter(|id| !self.is_broker(*id));
+        Ok((1..=self.brokers)
+            .chain(dedicated)
+            .map(|id| self.node(id))
+            .collect())
     }
 
     /// Addresses of all brokers, as `bootstrap.servers` wants them.
@@ -72,16 +93,20 @@ impl ClusterPlan {
     /// The ports of all listeners.
     pub(super) fn ports(&self) -> impl Iterator<Item = u16> {
         let of_brokers = (1..=self.brokers).map(|id| self.client_port(id));
-        of_brokers.chain((1..=self.controllers()).map(|id| self.controller_port(id)))
+        of_brokers.chain(self.voters().map(|id| self.controller_port(id)))
     }
 
     /// The HTTP port of a broker, with `--console`.
     pub(super) fn console_port(&self, id: u16) -> Option<u16> {
-        self.first_console_port?.checked_add(id - 1)
+        self.first_console_port
+            .filter(|_| self.is_broker(id))?
+            .checked_add(id - 1)
     }
 
     pub(super) fn registry_port(&self, id: u16) -> Option<u16> {
-        self.first_registry_port?.checked_add(id - 1)
+        self.first_registry_port
+            .filter(|_| self.is_broker(id))?
+            .checked_add(id - 1)
     }
 
     fn client_port(&self, id: u16) -> u16 {
@@ -89,21 +114,37 @@ impl ClusterPlan {
     }
 
     fn controller_port(&self, id: u16) -> u16 {
-        self.client_port(id) + 1
+        self.first_port + PORTS_PER_NODE * (id - self.voters().start) + 1
     }
 
-    /// An odd number, so that each one counts: all of 1, 3 or 5 up to the number of brokers.
-    fn controllers(&self) -> u16 {
+    fn is_broker(&self, id: u16) -> bool {
+        id <= self.brokers
+    }
+
+    /// The ids of the controllers.
+    fn voters(&self) -> Range<u16> {
         let most = self.brokers.min(MAX_CONTROLLERS);
-        most - u16::from(most.is_multiple_of(2))
+        let (first, count) = match self.controllers {
+            // An odd number, so that each one counts.
+            Controllers::Combined => (1, most - u16::from(most.is_multiple_of(2))),
+            Controllers::Dedicated(count) => (FIRST_DEDICATED_ID, count),
+        };
+        first..first + count
     }
 
     fn node(&self, id: u16) -> NodePlan {
-        let name = format!("broker-{id}");
+        let name = node_name(id);
         let log_dir = self.data_dir.join(&name);
+        let port = if self.is_broker(id) {
+            self.client_port(id)
+        } else {
+            self.controller_port(id)
+        };
         NodePlan {
             id,
-            address: format!("127.0.0.1:{}", self.client_port(id)),
+            is_broker: self.is_broker(id),
+            is_controller: self.voters().contains(&id),
+            address: SocketAddr::from((Ipv4Addr::LOCALHOST, port)),
             properties_file: self.data_dir.join(format!("{name}.properties")),
             properties: self.properties(id, &log_dir),
             log_dir,
@@ -112,26 +153,31 @@ impl ClusterPlan {
     }
 
     fn properties(&self, id: u16, log_dir: &Path) -> String {
-        let controllers = self.controllers();
-        let voters: Vec<String> = (1..=controllers)
+        let voters: Vec<String> = self
+            .voters()
             .map(|voter| format!("{voter}@127.0.0.1:{}", self.controller_port(voter)))
             .collect();
-        let client = format!("PLAINTEXT://127.0.0.1:{}", self.client_port(id));
-        let (roles, listeners) = if id <= controllers {
-            let controller = format!("CONTROLLER://127.0.0.1:{}", self.controller_port(id));
-            ("broker,controller", format!("{client},{controller}"))
-        } else {
-            ("broker", client.clone())
-        };
+        let (mut roles, mut listeners) = (Vec::new(), Vec::new());
+        if self.is_broker(id) {
+            roles.push("broker");
+            listeners.push(format!("PLAINTEXT://127.0.0.1:{}", self.client_port(id)));
+        }
+        if self.voters().contains(&id) {
+            roles.push("controller");
+            listeners.push(format!(
+                "CONTROLLER://127.0.0.1:{}",
+                self.controller_port(id)
+            ));
+        }
         let factor = self.brokers.min(REPLICATION_FACTOR).to_string();
         // Two copies before an answer where a third may be down.
         let state_min_isr = self.brokers.min(2).to_string();
         let settings = [
-            ("process.roles", roles.to_owned()),
+            ("process.roles", roles.join(",")),
             ("node.id", id.to_string()),
             ("controller.quorum.voters", voters.join(",")),
-            ("listeners", listeners),
-            ("advertised.listeners", client),
+            ("listeners", listeners.join(",")),
+            ("advertised.listeners", listeners[0].clone()),
             ("controller.listener.names", "CONTROLLER".to_owned()),
             (
                 "listener.security.protocol.map",
@@ -174,6 +220,14 @@ impl ClusterPlan {
     }
 }
 
+pub(super) fn node_name(id: u16) -> String {
+    if id < FIRST_DEDICATED_ID {
+        format!("broker-{id}")
+    } else {
+        format!("controller-{id}")
+    }
+}
+
 /// A backslash begins an escape in a properties file.
 fn escape(value: &str) -> String {
     value.replace('\\', "\\\\")
@@ -186,6 +240,7 @@ mod tests {
     fn plan(brokers: u16) -> ClusterPlan {
         ClusterPlan {
             brokers,
+            controllers: Controllers::Combined,
             first_port: 9092,
             first_console_port: None,
             first_registry_port: None,
@@ -202,7 +257,7 @@ mod tests {
     #[test]
     fn three_brokers_are_three_controllers_on_ports_of_their_own() {
         let nodes = plan(3).nodes().expect("a cluster");
-        let addresses: Vec<&str> = nodes.iter().map(|node| node.address.as_str()).collect();
+        let addresses: Vec<_> = nodes.iter().map(|node| node.address.to_string()).collect();
         assert_eq!(
             addresses,
             ["127.0.0.1:9092", "127.0.0.1:9094", "127.0.0.1:9096"]

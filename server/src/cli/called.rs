@@ -35,6 +35,14 @@ impl Called {
             Some("version") => arguments[1] = "--version".into(),
             _ => {}
         }
+        // `highwater kafka-topics.sh` is `highwater topics`.
+        if script_of.is_none()
+            && let Some(first) = arguments.get_mut(1)
+            && !first.as_encoded_bytes().starts_with(b"-")
+            && let Some(tool) = scripts::named_by_program(first)
+        {
+            *first = tool;
+        }
         Called {
             arguments,
             script_of,

@@ -32,6 +32,9 @@ const GROUPS: [(&str, &str); 6] = [
     ("Other commands", ""),
 ];
 
+/// The options of `start` that the program's own help shows.
+const COMMON_OPTIONS: &str = "port data-dir topic console schema-registry schemas records override";
+
 const NAME_WIDTH: usize = 24;
 const LINE_WIDTH: usize = 100;
 
@@ -57,10 +60,24 @@ pub(super) fn with_groups(program: clap::Command) -> clap::Command {
         }
         list.push('\n');
     }
+    let _ = writeln!(
+        list,
+        "{style}Common options of a broker (`highwater start --help` has all):{style:#}\n{}",
+        common_options(&program)
+    );
     let template = format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}{style}Options:{style:#}\n{{options}}{{after-help}}"
     );
     program.help_template(template)
+}
+
+fn common_options(program: &clap::Command) -> String {
+    let describe = |name| {
+        let mut options = program.find_subcommand("start")?.get_arguments();
+        let option = options.find(|option| option.get_long() == Some(name))?;
+        Some(entry(&format!("--{name}"), &option.get_help()?.to_string()))
+    };
+    COMMON_OPTIONS.split(' ').filter_map(describe).collect()
 }
 
 /// A tool whose help opens with the short commands that share its name.

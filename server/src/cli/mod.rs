@@ -20,6 +20,7 @@ mod logging;
 mod loopback;
 mod owner;
 mod playground;
+mod port_advice;
 mod ready;
 mod recover_metadata;
 mod redpanda;
@@ -63,7 +64,7 @@ const WRONG_ARGUMENTS: u8 = 2;
     long_about = "A broker that speaks Apache Kafka's wire protocol.\n\nWithout a command it starts a broker on \
          127.0.0.1:9092, with its data in ./highwater-data.",
     after_help = "Examples:\n  highwater\n  highwater start server.properties --override log.dirs=/var/lib/highwater\n  \
-                  highwater --tls --sasl alice:secret\n  highwater cluster --brokers 3\n  highwater playground\n  \
+                  highwater --tls --sasl alice:secret\n  highwater cluster --controllers 3\n  highwater playground\n  \
                   KAFKA_LISTENERS=PLAINTEXT://:9092 highwater start",
     disable_help_subcommand = true
 )]

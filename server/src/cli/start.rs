@@ -18,6 +18,7 @@ use sd_notify::NotifyState;
 use super::initial_controllers::format_by_variables;
 use super::initial_users::initial_users;
 use super::owner::{ForeignDir, leaving_to_owners};
+use super::port_advice::with_advice;
 use super::ready::Ready;
 use super::secure::{Secured, Wanted, has_made_certificates};
 use super::settings::Settings;
@@ -78,7 +79,9 @@ pub(super) fn start(
             foreign_dirs,
             on_opened,
         };
-        let code = runtime.block_on(serve(&startup, config, began))?;
+        let code = runtime
+            .block_on(serve(&startup, config, began))
+            .map_err(|error| with_advice(error, &arguments.settings, &settings))?;
         runtime.shutdown_background();
         Ok(code)
     })

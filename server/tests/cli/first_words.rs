@@ -1,6 +1,7 @@
 //! What a newcomer types first.
 
 use std::io::Write as _;
+use std::net::TcpListener;
 
 use super::child::{RunToEnd as _, Running};
 use super::process::{highwater, printed, run, stderr, tool};
@@ -47,6 +48,48 @@ fn the_help_opens_with_the_everyday_commands() {
         let help = printed(line).unwrap();
         let entry = help.lines().find(|it| it.starts_with("  ")).unwrap();
         assert!(entry.starts_with(first), "{help}");
+    }
+}
+
+#[test]
+fn the_help_shows_the_common_options_of_a_broker() {
+    let help = printed("--help").unwrap();
+    for option in ["--port", "--data-dir", "--console", "--schemas"] {
+        assert!(help.contains(&format!("\n  {option} ")), "{option}: {help}");
+    }
+}
+
+#[test]
+fn the_name_of_a_kafka_script_is_a_command() {
+    for (script, command) in [
+        ("kafka-topics.sh", "topics"),
+        ("kafka-configs", "configs"),
+        ("kafka-cluster.sh", "cluster-tool"),
+        ("kafka-storage.sh", "storage"),
+    ] {
+        assert_eq!(run(&[script, "--help"]), run(&[command, "--help"]));
+    }
+}
+
+#[test]
+fn a_port_in_use_is_answered_with_the_flag_that_moves_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port();
+    for (options, flag) in [
+        ("--port ", Some("--port")),
+        ("--port 0 --console=", Some("--console=PORT")),
+        (
+            "--port 0 --schema-registry=",
+            Some("--schema-registry=PORT"),
+        ),
+        ("--override listeners=PLAINTEXT://127.0.0.1:", None),
+    ] {
+        let line = format!("--data-dir {} {options}{port}", dir.path().display());
+        let error = printed(&line).unwrap_err();
+        assert!(error.contains("Address already in use"), "{error}");
+        let advised = error.trim().split("choose another port with ").nth(1);
+        assert_eq!(advised, flag, "{error}");
     }
 }
 

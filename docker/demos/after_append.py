@@ -8,17 +8,14 @@ TOPIC = "demo.after-append"
 def main():
     new_topic(TOPIC, min_insync_replicas=2)
     first = show(TOPIC)
-    followers = [f"kafka{broker}" for broker in first["replicas"] if broker != first["leader"]]
+    followers = [broker for broker in first["replicas"] if broker != first["leader"]]
     say("1. The followers are frozen: they are in the ISR still, but fetch nothing.")
-    compose("pause", *followers)
-    try:
+    with nodes.frozen(followers):
         say("2. The leader appends an acks=all record and waits. Meanwhile the followers are removed from the ISR.")
-        answer = send(TOPIC, "in doubt", request_timeout_ms=15_000)
+        answer = send(TOPIC, "in doubt", request_timeout_ms=15_000, bootstrap_servers=BROKERS[first["leader"]])
         say(f"  answer: {answer}")
         shrunk = show(TOPIC)
         before = read_all(TOPIC)
-    finally:
-        compose("unpause", *followers)
     check(answer in ("REQUEST_TIMED_OUT", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"),
           "the producer cannot tell whether the record was written")
     check(shrunk["isr"] == [first["leader"]] and before == [],

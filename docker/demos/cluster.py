@@ -1,20 +1,20 @@
-"""What the demonstrations share: the cluster of ../compose.yaml, and what it says of a partition."""
+"""What the demonstrations share: the cluster, and what it says of a partition."""
 
-import pathlib
-import subprocess
+import os
 import sys
 import time
-import urllib.request
 
 from confluent_kafka import Consumer, ElectionType, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import wire
+from compose_nodes import ComposeNodes
+from local_nodes import HTTP, LocalNodes
 
-BROKERS = {1: "localhost:9092", 2: "localhost:9094", 3: "localhost:9096"}
-METRICS = {1: "http://localhost:9644", 2: "http://localhost:9645", 3: "http://localhost:9646"}
+# `run --local` sets the variable.
+nodes = LocalNodes(os.environ["DEMO_BINARY"]) if "DEMO_BINARY" in os.environ else ComposeNodes()
+BROKERS = nodes.brokers
 BOOTSTRAP = ",".join(BROKERS.values())
-FOLDER = pathlib.Path(__file__).resolve().parent.parent
 # Connections to brokers that are down are no news here.
 QUIET = {"log_level": 0, "log.connection.close": False}
 
@@ -23,33 +23,19 @@ def say(text=""):
     print(text, flush=True)
 
 
-def docker(*arguments):
-    """Runs docker, shows how, and gives its output."""
-    say("  $ docker " + " ".join(arguments))
-    try:
-        done = subprocess.run(["docker", *arguments], cwd=FOLDER, capture_output=True, text=True)
-    except FileNotFoundError:
-        sys.exit("docker is not installed")
-    if done.returncode != 0:
-        sys.exit(f"docker failed: {done.stdout}{done.stderr}".strip())
-    return done.stdout
-
-
-def compose(*arguments):
-    return docker("compose", *arguments)
-
-
 def new_topic(name, replicas=3, **config):
     """A topic of one partition, made anew."""
     admin = AdminClient({"bootstrap.servers": BOOTSTRAP, **QUIET})
-    until(lambda: len(brokers(admin)) == len(BROKERS), "all brokers are up; `docker compose up -d` starts them")
+    until(lambda: len(brokers(admin)) == len(BROKERS),
+          "all brokers are up; `docker compose up -d` starts them, and `demos/run --local` starts its own")
     if name in admin.list_topics(timeout=30).topics:
         admin.delete_topics([name])[name].result()
         until(lambda: name not in admin.list_topics(timeout=30).topics, "the old topic is gone")
     config = {key.replace("_", "."): str(value) for key, value in config.items()}
     topic = NewTopic(name, num_partitions=1, replication_factor=replicas, config=config)
     admin.create_topics([topic])[name].result()
-    until(lambda: len(partition(name)["isr"]) == replicas, f"{name} has {replicas} in-sync replicas")
+    until(lambda: all(len(partition(name, ask=broker)["isr"]) == replicas for broker in BROKERS),
+          f"{name} has {replicas} in-sync replicas")
     return admin
 
 
@@ -140,7 +126,7 @@ def elect(admin, topic, kind=ElectionType.PREFERRED):
 
 def refusals(broker, reason):
     """How often a broker has refused something for this reason, from its metrics."""
-    page = urllib.request.urlopen(METRICS[broker] + "/metrics", timeout=5).read().decode()
+    page = HTTP.open(nodes.consoles[broker] + "/metrics", timeout=5).read().decode()
     lines = [line for line in page.splitlines() if f'reason="{reason}"' in line]
     return sum(int(float(line.rsplit(" ", 1)[1])) for line in lines)
 

@@ -3,13 +3,11 @@
 from cluster import *
 
 TOPIC = "demo.isolated-leader"
-OUTSIDE = "highwater-demo-outside"  # a network without other nodes, so that the host still reaches the isolated one
 
 
 def records_on(broker):
     """The records in the log of one broker, committed or not."""
-    log = f"/var/lib/highwater/{TOPIC}-0/00000000000000000000.log"
-    printed = docker("exec", f"kafka{broker}", "/opt/kafka/bin/kafka-dump-log.sh", "--print-data-log", "--files", log)
+    printed = nodes.dump_log(broker, f"{TOPIC}-0/00000000000000000000.log")
     records = [line.split("payload: ")[1] for line in printed.splitlines() if "payload: " in line]
     say(f"  the log of broker {broker} holds {records}")
     return records
@@ -19,40 +17,28 @@ def main():
     admin = new_topic(TOPIC, min_insync_replicas=2)
     first = show(TOPIC)
     leader, successor = first["leader"], first["replicas"][1]
-    service = f"kafka{leader}"
-    network = docker("inspect", "--format", "{{range $name, $_ := .NetworkSettings.Networks}}{{$name}}{{end}}", service)
-    network = network.strip()
     only = {"bootstrap.servers": BROKERS[leader]}
     others = {"bootstrap.servers": ",".join(address for broker, address in BROKERS.items() if broker != leader)}
     send(TOPIC, "shared")
 
     say("1. The leader is isolated from all other nodes. It does not notice until its session times out.")
-    docker("network", "create", OUTSIDE)
-    try:
-        docker("network", "connect", OUTSIDE, service)
-        docker("network", "disconnect", network, service)
-        try:
-            dirty = send(TOPIC, "dirty", acks=1, **only)
-            check(dirty == 1, "acks=1: the isolated leader acknowledges a record at offset 1 that no follower has")
-            held = records_on(leader)
-            check(held == ["shared", "dirty"], "the record is in the isolated leader's log")
+    with nodes.isolated(leader):
+        dirty = send(TOPIC, "dirty", acks=1, **only)
+        check(dirty == 1, "acks=1: the isolated leader acknowledges a record at offset 1 that no follower has")
+        held = records_on(leader)
+        check(held == ["shared", "dirty"], "the record is in the isolated leader's log")
 
-            say("2. The controller elects a new leader, which writes a different record at the same offset.")
-            second = until(lambda: (lambda now: now if now["leader"] not in (-1, leader) else None)(
-                partition(TOPIC, ask=successor)), "another leader")
-            clean = send(TOPIC, "clean", **others)
-            check(clean == 1, f"broker {second['leader']} leads in leader epoch {second['epoch']} and writes offset 1")
-            believed = partition(TOPIC, ask=leader)
-            say(f"  the isolated broker believes: leader {believed['leader']}, leader epoch {believed['epoch']}")
-            until(lambda: wire.produce(BROKERS[leader], TOPIC, "late", acks=1)[0] == "NOT_LEADER_OR_FOLLOWER",
-                  "the isolated leader's session has expired")
-            say("  -> the old leader's session has expired, so it rejects even acks=1 writes: NOT_LEADER_OR_FOLLOWER")
-        finally:
-            say("3. The network is healed. Nothing is written.")
-            docker("network", "connect", "--alias", service, network, service)
-            docker("network", "disconnect", OUTSIDE, service)
-    finally:
-        docker("network", "rm", OUTSIDE)
+        say("2. The controller elects a new leader, which writes a different record at the same offset.")
+        second = until(lambda: (lambda now: now if now["leader"] not in (-1, leader) else None)(
+            partition(TOPIC, ask=successor)), "another leader")
+        clean = send(TOPIC, "clean", **others)
+        check(clean == 1, f"broker {second['leader']} leads in leader epoch {second['epoch']} and writes offset 1")
+        believed = partition(TOPIC, ask=leader)
+        say(f"  the isolated broker believes: leader {believed['leader']}, leader epoch {believed['epoch']}")
+        until(lambda: wire.produce(BROKERS[leader], TOPIC, "late", acks=1)[0] == "NOT_LEADER_OR_FOLLOWER",
+              "the isolated leader's session has expired")
+        say("  -> the old leader's session has expired, so it rejects even acks=1 writes: NOT_LEADER_OR_FOLLOWER")
+        say("3. The network is healed. Nothing is written.")
     until(lambda: leader in partition(TOPIC, ask=successor)["isr"], "the old leader is in sync again")
     until(lambda: partition(TOPIC, ask=leader)["leader"] == second["leader"], "the old leader knows the new one")
     show(TOPIC)

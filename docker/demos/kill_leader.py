@@ -39,8 +39,7 @@ def main():
     until(lambda: len(load.acknowledged) > 100, "a hundred acknowledged records")
 
     say("2. kill -9 of the leader.")
-    service = f"kafka{first['leader']}"
-    compose("kill", service)
+    nodes.kill(first["leader"])
     second = until(lambda: (lambda now: now if now["leader"] not in (-1, first["leader"]) else None)(partition(TOPIC)),
                    "another leader")
     show(TOPIC)
@@ -51,7 +50,7 @@ def main():
           "writes continue with two in-sync replicas")
 
     say("3. The killed broker restarts.")
-    compose("start", service)
+    nodes.start(first["leader"])
     until(lambda: len(partition(TOPIC)["isr"]) == 3, "three in-sync replicas")
     third = show(TOPIC)
     check(third["leader"] != first["leader"], "the broker has rejoined the ISR as a follower; the leader is unchanged")

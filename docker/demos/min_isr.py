@@ -11,7 +11,7 @@ def main():
     followers = [broker for broker in first["replicas"] if broker != first["leader"]]
     shown = [(3, "all", send(TOPIC, "with three"))]
     for left, follower in zip((2, 1), followers):
-        compose("stop", f"kafka{follower}")
+        nodes.stop(follower)
         until(lambda: len(partition(TOPIC)["isr"]) == left, f"{left} in-sync replicas")
         show(TOPIC)
         shown.append((left, "all", send(TOPIC, f"with {left}")))
@@ -19,7 +19,7 @@ def main():
     check(end == 2, "the refusal came before the append: the log still ends at offset 2")
     shown.append((1, "1", send(TOPIC, "not so careful", acks=1)))
     for follower in followers:
-        compose("start", f"kafka{follower}")
+        nodes.start(follower)
     until(lambda: len(partition(TOPIC)["isr"]) == 3, "three in-sync replicas")
     show(TOPIC)
     shown.append((3, "all", send(TOPIC, "with three again")))

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -30,6 +31,16 @@ def blocks(page, language):
 def test_the_python_examples_pass(pytester, page, tests):
     pytester.makepyfile("\n\n".join(blocks(page, "python")))
     pytester.runpytest_subprocess("--strict-markers", timeout=4 * PATIENCE_S).assert_outcomes(passed=tests)
+
+
+def test_the_front_pages_example_passes_without_the_wheel(tmp_path):
+    [command] = re.findall(r"`(HIGHWATER_BIN=.*?)`", FRONT_PAGE.read_text())
+    (tmp_path / "test_orders.py").write_text(blocks(FRONT_PAGE, "python")[0])
+    (tmp_path / "python").symlink_to(README.parent)
+    (tmp_path / "target/debug").mkdir(parents=True)
+    (tmp_path / "target/debug/highwater").symlink_to(find_binary())
+    environment = {"PATH": f"{Path(sys.executable).parent}:{os.defpath}", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    subprocess.run(["bash", "-ec", command], cwd=tmp_path, env=environment, timeout=4 * PATIENCE_S, check=True)
 
 
 def test_the_curl_example_kills_a_broker(tmp_path):

@@ -1,5 +1,5 @@
 //! The console as a developer uses it, on the example shop and on records that are hard to send again. `shop.js` drives it.
-//! To renew the README's picture, run this test with `HIGHWATER_SCREENSHOTS`, and save `shop.png` as `docs/images/console.png`.
+//! To renew the manual's picture, run this test with `HIGHWATER_SCREENSHOTS`, and save `shop.png` as `docs/images/console.png`.
 
 use std::net::TcpStream;
 

@@ -57,12 +57,6 @@ fn assert_has(text: &str, claims: &[String]) {
     );
 }
 
-fn memory() -> String {
-    let table = Section::of(BENCHMARKS, "Startup and size");
-    let [ours, kafka] = [HIGHWATER, KAFKA].map(|column| table.value("`ready-empty`", 0, column));
-    format!("takes {ours:.1} MiB, and Kafka {kafka:.0} MiB")
-}
-
 fn perf_tool() -> [String; 2] {
     let table = Section::of(BENCHMARKS, "Real clients");
     let ratios =
@@ -148,7 +142,7 @@ fn delete_records() -> String {
 
 #[test]
 fn the_readme_has_only_performance_figures_that_were_measured() {
-    let mut claims = vec![memory(), failover(), commit_latency(), delete_records()];
+    let mut claims = vec![failover(), commit_latency(), delete_records()];
     claims.extend([slowest_clients(), release_build()]);
     claims.extend(perf_tool());
     claims.extend(saturated_broker());
@@ -203,9 +197,6 @@ fn the_readme_has_the_measured_resident_memory() {
     const RESIDENT: usize = 1;
     let table = Section::of(TEST_BROKERS, "Idle memory");
     let [ours, kafka] = ["Highwater", "Apache Kafka"].map(|name| table.value(name, 0, RESIDENT));
-    let claims = [
-        format!("idles in {ours:.0} MiB of resident memory"),
-        format!("| {ours:.0} MiB | {kafka:.0} MiB |"),
-    ];
+    let claims = [format!("| {ours:.0} MiB | {kafka:.0} MiB |")];
     assert_has(&read("README.md"), &claims);
 }

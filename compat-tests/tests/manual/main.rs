@@ -6,6 +6,7 @@ mod figures;
 mod links;
 mod notes;
 mod page;
+mod replication;
 mod terminal;
 
 use std::fs;

@@ -7,6 +7,7 @@ use Note::{After, As, FailsWith, With};
 #[rustfmt::skip]
 pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("README.md", "cargo test", "`.ci/run` runs it, as an ordinary user"),
+    ("README.md", "python3 -m venv ", "it downloads packages; the transcript runs with the confluent-kafka of the `clients` suite"),
     ("docs/benchmarks.md", "cargo test -p compat-tests --test cluster what_fits ", "a measurement of minutes; the `cluster` suite has the same loads"),
     ("docs/docker.md", "docker build ", "a build of minutes; `images` of the `docker` suite builds the image"),
     ("docs/docker.md", "docker run -p ", "it needs a Docker daemon; `images` of the `docker` suite runs the image"),
@@ -26,7 +27,7 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/recovery.md", "last=", "the same"),
     ("docs/recovery.md", "highwater recover-metadata --from $last", "the same"),
     ("docs/recovery.md", "rm -r $last", "the same"),
-    ("docs/start.md", "cargo install ", "a build of minutes, which the `install` suite makes"),
+    ("docs/start.md", "cargo build", "a build of minutes, which `.ci/run` makes with `cargo run`"),
     ("docs/test-cluster.md", "python3 -m ", "a build of the wheel, which `python/check` makes and installs"),
     ("docs/test-cluster.md", "highwater test-cluster ", "the block needs one shell; `python/check` runs it as it stands"),
     ("docs/test-cluster.md", "until api=", "the same"),
@@ -82,7 +83,7 @@ const SECURED_CLUSTER: &str = r#"
 
 /// The short forms of the tools go to this address by themselves, but a test has other ports.
 const DEFAULT_BROKER: &str = "--bootstrap-server 127.0.0.1:9092";
-const IN_CLONE: &str = "ln -s $DOCS/../examples .";
+pub(crate) const IN_CLONE: &str = "ln -s $DOCS/../examples .";
 const NO_BROWSER: &str = "--no-open";
 
 /// The notes of the examples that are run.
@@ -91,9 +92,6 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("README.md", "cargo run\n", As("highwater")),
     ("README.md", "cargo run -- --console ", After(IN_CLONE)),
     ("README.md", "cargo run -- --console ", With("--schema-registry")),
-    ("README.md", "echo hello ", After("mkdir -p target/debug && ln -s $(command -v highwater) target/debug")),
-    ("README.md", "echo hello ", With(DEFAULT_BROKER)),
-    ("README.md", "target/debug/highwater ", With(DEFAULT_BROKER)),
 
     ("docs/configuration.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
@@ -149,9 +147,9 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/start.md", "highwater --console ", After(IN_CLONE)),
     ("docs/start.md", "highwater --console ", With("--schema-registry")),
     ("docs/start.md", "highwater schemas ", With(DEFAULT_BROKER)),
-    ("docs/start.md", "kill -9 ", After("PID=$(sed -n 's/^  broker-2 .* pid //p' server-3.log)")),
-    // In a second terminal, once the killed process has let go of its port.
-    ("docs/start.md", "highwater start highwater-cluster/", After("while kill -0 $PID; do sleep 0.05; done")),
+    // A reader types more slowly than the ISR shrinks.
+    ("docs/start.md", "echo third ", After("until highwater topics describe payments -b 127.0.0.1:9092 | grep 'Isr: 1[^,]'; do sleep 0.1; done")),
+    ("docs/start.md", "echo third ", FailsWith("in-sync replicas")),
     ("docs/start.md", "highwater start highwater-cluster/", With("&")),
     ("docs/start.md", "highwater playground", With(NO_BROWSER)),
     ("docs/start.md", "highwater start server.properties", After(SERVER_PROPERTIES)),

@@ -7,6 +7,17 @@ pub(crate) fn examples(markdown: &str) -> Vec<String> {
     scripts.flat_map(commands).collect()
 }
 
+/// The commands of all `console` blocks, each with the output that is shown below it.
+pub(crate) fn transcript(markdown: &str) -> Vec<(String, String)> {
+    let blocks = markdown.split("```console").skip(1);
+    let sessions = blocks.filter_map(|rest| rest.split("```").next());
+    let steps = sessions.flat_map(|session| session.split("\n$ ").skip(1));
+    steps
+        .map(|step| step.split_once('\n').unwrap_or((step, "")))
+        .map(|(line, shown)| (commands(line).concat(), shown.to_owned()))
+        .collect()
+}
+
 /// Splits a script into commands, without their comments. A command goes on in the next line after a backslash or
 /// within quotes.
 pub(crate) fn commands(script: &str) -> Vec<String> {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use compat_tests::cache::workspace_root;
 use compat_tests::highwater::binary;
+use compat_tests::java_tools::ToolRun;
 use compat_tests::own_tools::output;
 use compat_tests::process::{ManagedProcess, free_ports_in_a_row, poll};
 use regex::{Captures, Regex};
@@ -64,6 +65,11 @@ impl Terminal {
             self.run(&local, error)
         };
         done.with_context(|| format!("`{command}`"))
+    }
+
+    /// Runs a command that starts no node, and returns what it has printed.
+    pub(crate) fn output(&self, command: &str) -> Result<ToolRun> {
+        output(self.shell(&self.localize(command)?), b"")
     }
 
     /// Moves the manual's ports and absolute paths to this machine and this folder, and spares the build.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use highwater_wire::kafka_names::error_text;
 use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, FetchRequest};
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
@@ -14,6 +14,10 @@ use crate::report::Report;
 
 /// Far above the tags of Apache Kafka, which counts from 0.
 const TAG: i32 = 10_075;
+/// How many topics a caller may name in [`Query::only_outages_of`], however long their names are.
+pub const MAX_QUERY_TOPICS: usize = 512;
+/// A parsed query takes up to ten times its size.
+const MAX_QUERY_BYTES: usize = 256 << 10;
 
 /// What a caller wants to know.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,6 +69,10 @@ pub fn report_of(response: &DescribeClusterResponse) -> Result<Report, NoReport>
 /// The query in a request, if it has one.
 pub fn query_of(request: &DescribeClusterRequest) -> Option<serde_json::Result<Query>> {
     let field = request.unknown_tagged_fields.get(&TAG)?;
+    if field.len() > MAX_QUERY_BYTES {
+        let text = format!("the query is larger than {MAX_QUERY_BYTES} bytes");
+        return Some(Err(serde_json::Error::custom(text)));
+    }
     Some(serde_json::from_slice(field))
 }
 

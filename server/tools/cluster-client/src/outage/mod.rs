@@ -168,11 +168,7 @@ impl Watch {
         let questions = actions.ask.iter().filter_map(link).map(|link| Question {
             client: Arc::clone(&link.own),
             endpoint: link.endpoint,
-            query: Query {
-                group: self.state.group.clone(),
-                only_outages_of: Some(self.state.topics.clone()),
-                ..Query::default()
-            },
+            query: self.state.query(),
         });
         (questions.collect(), actions.warnings)
     }

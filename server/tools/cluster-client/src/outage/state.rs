@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_diagnosis::outages::{GROUPS_TOPIC, NO_CONTROLLER, Outages};
-use highwater_diagnosis::transport;
+use highwater_diagnosis::{Query, transport};
 use kafka_protocol::messages::DescribeClusterResponse;
 
 pub(super) const TICK: Duration = Duration::from_millis(250);
@@ -129,6 +129,19 @@ impl State {
 
     pub(super) fn on_use(&mut self, address: &Address) {
         self.nodes.entry(Arc::clone(address)).or_default().is_used = true;
+    }
+
+    /// What to ask the nodes. If there is no room for all topics, the internal ones come first.
+    pub(super) fn query(&self) -> Query {
+        let internal = self.topics.iter().filter(|topic| topic.starts_with('_'));
+        let topics = internal
+            .chain(&self.topics)
+            .take(transport::MAX_QUERY_TOPICS);
+        Query {
+            group: self.group.clone(),
+            only_outages_of: Some(topics.cloned().collect()),
+            ..Query::default()
+        }
     }
 
     pub(super) fn on_answer(&mut self, address: &Address, answer: Answer) {

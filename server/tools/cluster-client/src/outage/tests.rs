@@ -1,6 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_diagnosis::outages::Outages;
+use highwater_diagnosis::outages::{GROUPS_TOPIC, Outages};
+use highwater_diagnosis::transport;
 
 use super::state::{Address, Answer, Member, State, TICK, View, WaitKind};
 
@@ -109,4 +110,22 @@ fn only_a_broker_that_is_both_silent_and_fenced_is_abandoned() {
         let outcome = run(Some(WaitKind::Blocked), [0, delay, 0], fenced);
         assert_eq!(outcome.abandoned.len(), abandoned);
     }
+}
+
+#[test]
+fn the_query_of_a_command_on_many_topics_stays_within_a_nodes_limit() {
+    let received = |query: &_| transport::query_of(&transport::request(query)).unwrap();
+    let mut state = State::default();
+    state.group = Some("g".repeat(i16::MAX as usize));
+    state.topics = (0..2000).map(|number| format!("{number:0249}")).collect();
+    state.topics.insert(GROUPS_TOPIC.to_owned());
+    let mut query = received(&state.query()).unwrap();
+    let named = query.only_outages_of.replace(state.topics).unwrap();
+    assert!(named.contains(GROUPS_TOPIC));
+    assert!(
+        received(&query)
+            .unwrap_err()
+            .to_string()
+            .contains("larger than")
+    );
 }

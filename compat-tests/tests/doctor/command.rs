@@ -150,3 +150,18 @@ fn its_own_failure_to_connect_is_explained() {
         &["may not have TLS"],
     );
 }
+
+#[test]
+fn a_healthy_cluster_has_no_problems_for_a_user_without_rights() {
+    let address = free_address();
+    let listener = format!("PLAINTEXT://{address}");
+    let options = BrokerOptions::new()
+        .set("listeners", &listener)
+        .set("advertised.listeners", &listener)
+        .set(
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        );
+    let _broker = Broker::start(BrokerKind::Highwater, options).unwrap();
+    prints(&address, &[], 0, &["found no problems", "are hidden"]);
+}

@@ -54,8 +54,6 @@ struct Diagnosis {
     has_noted_problem: bool,
     /// What is going on in the group or topic that was asked about.
     facts: Vec<Section>,
-    /// Whether every broker that serves clients has told all that it knows.
-    is_complete: bool,
 }
 
 impl Diagnosis {
@@ -90,9 +88,6 @@ impl Diagnosis {
         if !knows_outages && !reports.is_empty() {
             notes.push("The quorum, leaders and ISR were not checked, because the brokers are of an earlier release.".to_owned());
         }
-        let is_complete = knows_outages
-            && reports.iter().all(|report| !report.is_restricted)
-            && not_asked.iter().all(|broker| broker.is_fenced);
         let asked = reports.iter().map(|report| report.broker).collect();
         Diagnosis {
             findings,
@@ -101,16 +96,19 @@ impl Diagnosis {
             notes,
             has_noted_problem,
             facts: facts(&reports, scope),
-            is_complete,
         }
     }
 
     /// A fenced broker serves no client, so the result is complete without it, as during a rolling restart.
+    fn is_complete(&self) -> bool {
+        self.not_asked.iter().all(|broker| broker.is_fenced)
+    }
+
     fn is_well(&self, least_severe: Severity) -> bool {
         self.findings.iter().all(|it| it.severity > least_severe)
             && !self.has_noted_problem
             && !self.asked.is_empty()
-            && self.not_asked.iter().all(|broker| broker.is_fenced)
+            && self.is_complete()
     }
 }
 

@@ -79,7 +79,7 @@ fn summary(diagnosis: &Diagnosis) -> String {
         .count();
     let mut problems = match diagnosis.findings.len() - notes {
         0 if diagnosis.has_noted_problem && notes == 0 => "only the following".to_owned(),
-        0 if !diagnosis.is_complete && notes == 0 => {
+        0 if !diagnosis.is_complete() && notes == 0 => {
             "nothing, but could not look everywhere".to_owned()
         }
         0 => "no problems".to_owned(),

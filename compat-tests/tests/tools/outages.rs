@@ -229,43 +229,68 @@ fn check_all_commands(lost: Need, fail: fn(&mut Cluster, i32) -> anyhow::Result<
     });
 }
 
+/// One outage at a time, because of the many processes.
 #[test]
-fn a_leader_is_killed() {
-    check_all_commands(EveryBroker, Cluster::kill);
+fn each_command_gives_its_result_or_names_the_outage() {
+    for lost in [EveryBroker, Leader, Isr, Quorum] {
+        eprintln!("A killed node takes away {lost:?}.");
+        check_all_commands(lost, Cluster::kill);
+    }
+    for lost in [EveryBroker, Quorum] {
+        eprintln!("A frozen node takes away {lost:?}.");
+        check_all_commands(lost, Cluster::pause);
+    }
+}
+
+/// A cluster in which a frozen follower stays in the ISR.
+fn without_timeouts() -> ClusterOptions {
+    ClusterOptions::new()
+        .with_controller_apart()
+        .set("broker.session.timeout.ms", 600_000)
+        .set("replica.lag.time.max.ms", 600_000)
 }
 
 #[test]
-fn a_leader_is_frozen() {
-    check_all_commands(EveryBroker, Cluster::pause);
-}
+fn waiting_for_a_follower_adds_no_duplicates() {
+    for_highwater_cluster(&without_timeouts(), |cluster| {
+        let folder = input_files();
+        // Key `a` belongs to partition 0, and `d` to partition 1.
+        let lines = format!("a:first\nd:{}\na:last\n", "too large".repeat(100));
+        std::fs::write(folder.path().join("lines"), lines).unwrap();
+        let start = |cluster: &Cluster, line| Running::start(cluster, folder.path(), line);
+        cluster.create_topic(
+            "orders",
+            &[&[1, 2], &[3, 2]],
+            &[("max.message.bytes", "500")],
+        );
+        cluster.pause(2).unwrap();
+        let plain =
+            "produce orders -f record -X enable.idempotence=false -X request.timeout.ms=1000";
+        start(cluster, plain).ends_with(1);
+        // The refusal makes the producer take a new id while the first record is in doubt.
+        let idempotent = start(
+            cluster,
+            "produce orders -f lines -K : -X batch.size=1 -X request.timeout.ms=1000",
+        );
+        until("a record is refused, and another has timed out", || {
+            let said = idempotent.process.log();
+            said.contains("RecordTooLarge") && said.contains("Still waiting")
+        });
+        cluster.resume(2).unwrap();
+        let said = idempotent.ends_with(1);
+        assert!(said.contains("2 record(s) were written"), "{said}");
 
-#[test]
-fn partitions_have_no_leader() {
-    check_all_commands(Leader, Cluster::kill);
-}
-
-#[test]
-fn the_isr_is_below_its_minimum() {
-    check_all_commands(Isr, Cluster::kill);
-}
-
-#[test]
-fn the_quorum_is_killed() {
-    check_all_commands(Quorum, Cluster::kill);
-}
-
-#[test]
-fn the_quorum_is_frozen() {
-    check_all_commands(Quorum, Cluster::pause);
+        let read = start(cluster, "consume orders -e").ends_with(0);
+        let [first, last, paid] =
+            ["first", "last", "paid"].map(|value| read.matches(value).count());
+        assert_eq!((first, last), (1, 1), "{read}");
+        assert!(paid <= 4, "more than three retries: {read}");
+    });
 }
 
 #[test]
 fn a_record_is_refused_or_written_or_in_doubt() {
-    let options = ClusterOptions::new()
-        .with_controller_apart()
-        .set("broker.session.timeout.ms", 600_000)
-        .set("replica.lag.time.max.ms", 600_000);
-    for_highwater_cluster(&options, |cluster| {
+    for_highwater_cluster(&without_timeouts(), |cluster| {
         let folder = input_files();
         let produce = |cluster: &Cluster, more: &str| {
             Running::start(
@@ -292,7 +317,8 @@ fn a_record_is_refused_or_written_or_in_doubt() {
 
         cluster.stop(2).unwrap();
         cluster.wait_for_leader_and_isr("orders", 0, 1, &[1]);
-        let said = produce(cluster, "").ends_with(1);
+        // An answer that a busy machine delays would leave the record in doubt.
+        let said = produce(cluster, "-X request.timeout.ms=60000").ends_with(1);
         assert!(
             said.contains("1 record(s) were not written") && !said.contains("may have"),
             "{said}"

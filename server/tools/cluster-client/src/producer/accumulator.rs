@@ -20,6 +20,8 @@ struct Queue {
     /// returned.
     is_retrying: bool,
     not_before: Option<Instant>,
+    /// The producer id under which `next_sequence` counts, from the first batch on.
+    id: Option<ProducerId>,
     next_sequence: i32,
 }
 
@@ -244,7 +246,8 @@ impl Accumulator {
                 continue;
             };
             if !batch.is_sealed() {
-                batch.seal(id, queue.next_sequence)?;
+                queue.id = queue.id.or(id);
+                batch.seal(queue.id, queue.next_sequence)?;
             }
             let size = batch.bytes().len();
             if !taken.is_empty() && bytes + size > max_bytes {
@@ -303,9 +306,16 @@ impl Accumulator {
         self.queues.values().all(|queue| queue.in_flight == 0)
     }
 
-    /// Restarts all sequence numbers at 0 for a new producer id. No batch may be in flight.
+    /// Restarts the sequence numbers at 0 for a new producer id. No batch may be in flight.
+    ///
+    /// A partition whose next batch may be in the log keeps its id, by which the leader recognises the duplicate. If
+    /// its sequence has a gap, the leader refuses the batch behind the gap, which leads to another reset.
     pub(super) fn reset_sequences(&mut self) {
         for queue in self.queues.values_mut() {
+            if queue.ready.front().is_some_and(Batch::needs_its_sequence) {
+                continue;
+            }
+            queue.id = None;
             queue.next_sequence = 0;
             for batch in &mut queue.ready {
                 batch.unseal();

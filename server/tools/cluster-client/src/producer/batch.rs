@@ -24,7 +24,9 @@ pub(super) struct Batch {
     pub(super) first_sent: Option<Instant>,
     /// Whether an attempt that has failed may have appended the batch. No later refusal takes that back.
     pub(super) is_in_doubt: bool,
-    /// Whether the batch has been sent with the current producer id, so that the partition's next sequence number
+    /// Whether the last attempt was refused for its sequence number or producer id.
+    pub(super) has_lost_sequence: bool,
+    /// Whether the batch has been sent with its partition's producer id, so that the next sequence number
     /// already accounts for it.
     pub(super) is_in_sequence: bool,
 }
@@ -41,6 +43,7 @@ impl Batch {
             failures: 0,
             first_sent: None,
             is_in_doubt: false,
+            has_lost_sequence: false,
             is_in_sequence: false,
         }
     }
@@ -92,6 +95,11 @@ impl Batch {
         }
         self.sealed = Some(builder.build()?);
         Ok(())
+    }
+
+    /// Whether only its producer id and sequence number keep a retry from storing the batch twice.
+    pub(super) fn needs_its_sequence(&self) -> bool {
+        self.is_in_doubt && !self.has_lost_sequence
     }
 
     /// Discards the encoded bytes, so that the batch is encoded again with a new producer id.

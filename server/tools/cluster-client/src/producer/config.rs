@@ -54,8 +54,7 @@ pub struct ProducerConfig {
     pub(crate) buffer_memory: usize,
     /// How many times a failed batch is retried.
     pub retries: u32,
-    /// For how long after its first attempt a batch is retried beyond `retries`, unless it is refused for too few
-    /// in-sync replicas, which no failover changes.
+    /// For how long after its first attempt a batch may be retried beyond `retries`, to outlast a failover.
     #[doc(hidden)]
     pub failover_timeout: Duration,
     /// How long a batch may take from its first record to being acknowledged.

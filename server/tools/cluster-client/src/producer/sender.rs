@@ -274,6 +274,7 @@ impl Producer {
         batch.is_in_doubt |= may_follow_append(error);
         let is_lost_sequence = error.is(ResponseError::OutOfOrderSequenceNumber)
             || error.is(ResponseError::UnknownProducerId);
+        batch.has_lost_sequence = is_lost_sequence;
         if is_lost_sequence && !self.accumulator.is_retrying(partition) {
             if self.transaction.is_some() {
                 // Sequence numbers cannot be reset inside a transaction.
@@ -281,12 +282,8 @@ impl Producer {
             }
             self.on_gap();
         }
-        let awaits_failover = !error.is(ResponseError::NotEnoughReplicas)
-            && batch
-                .first_sent
-                .is_some_and(|sent| now < sent + self.config.failover_timeout);
         let may_retry = (error.is_retriable || (is_lost_sequence && self.config.is_idempotent))
-            && (batch.failures < self.config.retries || awaits_failover)
+            && (batch.failures < self.config.retries || self.awaits_failover(&batch, error, now))
             && now < batch.created + self.config.delivery_timeout;
         if may_retry {
             if !is_lost_sequence {
@@ -298,6 +295,21 @@ impl Producer {
             self.on_gap();
             self.complete(partition, &batch, Some(error), now);
         }
+    }
+
+    /// Whether `batch` is retried even though its `retries` are used up.
+    fn awaits_failover(&self, batch: &Batch, error: &KafkaError, now: Instant) -> bool {
+        let is_worthwhile = match error.kind() {
+            // No failover makes the ISR larger.
+            Some(ResponseError::NotEnoughReplicas) => false,
+            Some(ResponseError::NotLeaderOrFollower) => true,
+            // Otherwise, each attempt that times out would store another copy.
+            _ => self.config.is_idempotent,
+        };
+        let deadline = batch
+            .first_sent
+            .map(|sent| sent + self.config.failover_timeout);
+        is_worthwhile && deadline.is_some_and(|deadline| now < deadline)
     }
 
     fn complete(

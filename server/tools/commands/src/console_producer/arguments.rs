@@ -12,9 +12,6 @@ use crate::options::Given;
 use crate::properties::{Properties, client_properties};
 
 const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
-const LINGER_MS: i64 = 1000;
-const KAFKA_REQUEST_TIMEOUT_MS: i64 = 1500;
-const SHORT_REQUEST_TIMEOUT_MS: i64 = 10_000;
 /// The longest that a stalled follower stays in the ISR by default: one and a half times `replica.lag.time.max.ms`.
 const FAILOVER_TIMEOUT_MS: u64 = 45_000;
 
@@ -175,19 +172,9 @@ impl ConsoleProducerArguments {
             .max_partition_memory_bytes
             .or(self.more.batch_size);
         let retries = self.more.message_send_max_retries.map(i64::from);
-        let request_timeout_ms = match mode {
-            Mode::Kafka => KAFKA_REQUEST_TIMEOUT_MS,
-            Mode::Lines | Mode::Json => self.short_request_timeout_ms(&properties)?,
-        };
-        let request_timeout_ms = request_timeout_ms.to_string();
-        let linger_ms = LINGER_MS.to_string();
         let numbers = [
-            ("linger.ms", self.more.timeout, linger_ms.as_str()),
-            (
-                "request.timeout.ms",
-                self.more.request_timeout_ms,
-                request_timeout_ms.as_str(),
-            ),
+            ("linger.ms", self.more.timeout, "1000"),
+            ("request.timeout.ms", self.more.request_timeout_ms, "1500"),
             ("retries", retries, "3"),
             ("retry.backoff.ms", self.more.retry_backoff_ms, "100"),
             ("max.block.ms", self.more.max_block_ms, "60000"),
@@ -217,18 +204,6 @@ impl ConsoleProducerArguments {
             }
         }
         Ok(properties)
-    }
-
-    /// The short command's default, which has to fit into a `delivery.timeout.ms` that is given.
-    fn short_request_timeout_ms(&self, properties: &ClientProperties) -> Result<i64> {
-        let linger_ms = match self.more.timeout {
-            Some(given) => given,
-            None => properties.number("linger.ms", LINGER_MS)?,
-        };
-        let room_ms = properties
-            .number("delivery.timeout.ms", i64::MAX)?
-            .saturating_sub(linger_ms);
-        Ok(room_ms.clamp(KAFKA_REQUEST_TIMEOUT_MS, SHORT_REQUEST_TIMEOUT_MS))
     }
 
     /// The three retries of Kafka's tool are over before a failover is, so the short command goes on, unless the user

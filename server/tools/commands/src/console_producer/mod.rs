@@ -131,6 +131,10 @@ impl Work {
             }
         }
         if self.counts.pending() > 0 || (self.mode != Mode::Kafka && !self.is_typed) {
+            if self.producer.is_none() {
+                // Nothing is sent before the topic is found.
+                self.counts.failed += self.counts.pending();
+            }
             let (line, summary) = (self.counts.last_line, self.counts.summary());
             warn(&format!("Interrupted after line {line}. {summary}"));
         }

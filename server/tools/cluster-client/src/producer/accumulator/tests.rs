@@ -303,3 +303,25 @@ fn sequences_begin_anew_with_a_new_id() {
     let header = BatchHeader::parse(&again[0].1.bytes()).expect("a batch");
     assert_eq!(header.producer_id, 8);
 }
+
+#[test]
+fn a_partition_keeps_its_producer_id_for_a_batch_in_doubt_until_the_leader_refuses_that() {
+    for (has_lost_sequence, id) in [(false, 7), (true, 8)] {
+        let now = Instant::now();
+        let mut records = accumulator();
+        records.append(0, &record(2_000), now);
+        records.append(0, &record(2_000), now);
+        let mut batch = take(&mut records, now).expect("full");
+        batch.is_in_doubt = true;
+        batch.has_lost_sequence = has_lost_sequence;
+        records.on_retry(0, batch, now);
+        records.reset_sequences();
+        for sequence in 0..2 {
+            let sent = records
+                .drain(0..1, Some((8, 0)), 10_000, now)
+                .expect("built");
+            let header = BatchHeader::parse(&sent[0].1.bytes()).expect("a batch");
+            assert_eq!((header.producer_id, header.base_sequence), (id, sequence));
+        }
+    }
+}

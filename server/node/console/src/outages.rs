@@ -78,9 +78,7 @@ pub(crate) fn of_topic(
             None => Trouble::NoLeader,
             Some(leader) if is_silent(leader) => Trouble::SilentLeader,
             _ if !partition.replicas.iter().any(is_missed) => continue,
-            _ if partition.isr.len() < rules.effective_min_isr(&partition.replicas) => {
-                Trouble::UnderMinIsr
-            }
+            _ if partition.isr.len() < rules.min_isr_of(partition) => Trouble::UnderMinIsr,
             _ => Trouble::UnderReplicated,
         };
         let outage = outages.entry(trouble).or_insert_with(|| TopicOutage {
@@ -88,7 +86,7 @@ pub(crate) fn of_topic(
             trouble,
             partitions: Vec::new(),
             count: 0,
-            min_isr: rules.effective_min_isr(&partition.replicas),
+            min_isr: rules.min_isr_of(partition),
             missing: BTreeSet::new(),
             group: None,
         });

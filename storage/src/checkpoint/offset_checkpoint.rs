@@ -34,8 +34,6 @@ pub(crate) const CLEANER_OFFSET_CHECKPOINT: &str = "cleaner-offset-checkpoint";
 pub(crate) struct OffsetCheckpoint {
     dir: PathBuf,
     name: &'static str,
-    /// The name of a second file, which gets each write first.
-    backup: Option<&'static str>,
     was_unreadable: bool,
     /// Held, before `offsets`, while the file is changed.
     writing: Mutex<()>,
@@ -109,7 +107,7 @@ impl NextWrite<'_> {
 
 impl OffsetCheckpoint {
     /// Reads the file `name` in `dir`. No file means no offsets. A damaged one counts as absent, and is reported:
-    /// every offset in it can be done without. That does not hold for the [log starts](super::log_starts).
+    /// every offset in it can be done without.
     ///
     /// # Errors
     /// When the disk does not return it: the next start may, and would trust offsets that were not lowered.
@@ -126,7 +124,6 @@ impl OffsetCheckpoint {
         Ok(Self {
             dir: dir.to_owned(),
             name,
-            backup: None,
             was_unreadable: !has_file && dir.join(name).exists(),
             writing: Mutex::new(()),
             offsets: Mutex::new(Offsets {
@@ -136,30 +133,6 @@ impl OffsetCheckpoint {
                 ..Offsets::default()
             }),
         })
-    }
-
-    /// A checkpoint with `offsets` that is kept in the two files `name` and `backup` in `dir`. Unless both `are_written`
-    /// already, it counts as absent until its next write.
-    pub(super) fn with_backup(
-        dir: &Path,
-        [name, backup]: [&'static str; 2],
-        offsets: BTreeMap<TopicPartition, i64>,
-        are_written: bool,
-    ) -> Self {
-        let in_file = Arc::new(offsets);
-        Self {
-            dir: dir.to_owned(),
-            name,
-            backup: Some(backup),
-            was_unreadable: false,
-            writing: Mutex::new(()),
-            offsets: Mutex::new(Offsets {
-                has_file: are_written,
-                wanted: Arc::clone(&in_file),
-                in_file,
-                ..Offsets::default()
-            }),
-        }
     }
 
     /// The partition's offset in the file.
@@ -268,8 +241,7 @@ impl OffsetCheckpoint {
         // The write runs without this lock: the creation of a partition reads the offsets, and must not wait for the
         // disk.
         let written = MutexGuard::unlocked(&mut offsets, || {
-            let mut names = self.backup.into_iter().chain([self.name]);
-            names.try_for_each(|name| write(&self.dir, name, &changed, &mut is_renamed))
+            write(&self.dir, self.name, &changed, &mut is_renamed)
         });
         offsets.being_written = None;
         if written.is_ok() {
@@ -298,10 +270,7 @@ fn read(path: &Path) -> Result<Option<BTreeMap<TopicPartition, i64>>, StorageErr
 }
 
 /// Parses the `text` of a checkpoint. `path` is for errors.
-pub(super) fn parse(
-    path: &Path,
-    text: &str,
-) -> Result<BTreeMap<TopicPartition, i64>, StorageError> {
+fn parse(path: &Path, text: &str) -> Result<BTreeMap<TopicPartition, i64>, StorageError> {
     counted_lines(path, text)?
         .into_iter()
         .map(|line| {

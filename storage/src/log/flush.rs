@@ -399,6 +399,7 @@ impl Log {
             self.sync_dir()?;
         }
         self.flush_owed_epochs();
+        self.update_start_file_locked();
         self.remove_mark();
         self.close_files();
         // Closing the files wrote the index entries that came after the last flush.

@@ -32,6 +32,8 @@ pub(super) const OUTDATED_LOG: &str = "outdated-log";
 pub(super) const OUTDATED_LOG_BEGUN: &str = "outdated-log.begun";
 pub(super) const OUTDATED_SUFFIX: &str = ".outdated";
 pub(super) const OUTDATED_LOG_SUFFIX: &str = ".log.outdated";
+/// The suffix of the file whose name has the [log start offset](super::start_file).
+pub(super) const START_SUFFIX: &str = ".start";
 const LOG_SWAP_SUFFIX: &str = ".log.swap";
 /// The suffix of an empty file that marks a segment as the placeholder for lost ones: an empty one, which a crash can
 /// leave too, or one with [abort markers](super::lost_markers).
@@ -48,6 +50,8 @@ pub(super) struct Listing {
     /// another index, as after `rm *index`. A segment without aborts has both sparse indexes and no such file.
     pub(super) lost_txn_indexes: BTreeSet<i64>,
     pub(super) snapshots: BTreeSet<i64>,
+    /// The names of all `.start` files.
+    pub(super) start_files: BTreeSet<String>,
     pub(super) has_metadata: bool,
     pub(super) has_mark: bool,
     pub(super) has_evicted: bool,
@@ -95,6 +99,8 @@ impl Listing {
                 listing.snapshots.insert(offset);
             } else if name.ends_with(EVICTED_SUFFIX) || name.ends_with(EXPECTED_SUFFIX) {
                 listing.has_evicted = true;
+            } else if name.ends_with(START_SUFFIX) {
+                listing.start_files.insert(name.to_owned());
             } else if name == PARTITION_METADATA {
                 listing.has_metadata = true;
             } else if name == RECOVERY_MARK {

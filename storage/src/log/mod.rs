@@ -67,6 +67,7 @@ mod retention;
 mod retriable_batches;
 mod roll;
 mod roll_clock;
+mod start_file;
 mod status;
 mod swap;
 mod throttle;
@@ -179,6 +180,8 @@ pub struct Log {
     config: ArcSwap<LogConfig>,
     segments: ArcSwap<SegmentList>,
     log_start_offset: AtomicI64,
+    /// Changes under the rewriting lock; see [`start_file`].
+    start_file: Mutex<Option<start_file::StartFile>>,
     high_watermark: AtomicI64,
     log_end_offset: AtomicI64,
     /// The log end offset when the log was opened.

@@ -94,7 +94,7 @@ impl OpenLog {
         let is_recovery_point_unknown =
             tail.next_offset < self.recovery_point || checkpointed.is_none();
         let mut extents = extents(&segments, tail.next_offset);
-        let evidence = self.evidence(&listing, &epochs)?;
+        let mut evidence = self.evidence(&listing, &epochs)?;
         let is_of_later_time = was_clean && checkpointed.is_some_and(|at| at < tail.next_offset);
         let later_time = self.recovery_point;
         if let Some(offset) = self.offset_to_recheck(&listing, &mut segments, &extents)? {
@@ -118,6 +118,8 @@ impl OpenLog {
             (self.was_clean, self.recovery_point) = (false, offset);
             extents = super::holes::extents(&segments, tail.next_offset);
         }
+        let start_file = self.recover_log_start(&listing, &segments, tail.next_offset, &epochs)?;
+        evidence.log_start_offset = self.log_start_offset.unwrap_or(0);
         let mut holes = evidence.holes(&extents);
         let is_mixed = is_of_later_time && later_time < tail.next_offset && !self.is_metadata();
         if is_mixed && !holes.iter().any(|hole| hole.start == later_time) {
@@ -168,6 +170,7 @@ impl OpenLog {
         mark.take_if(|_| have_changed);
         let now_ms = self.now_ms;
         let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
+        *log.start_file.lock() = start_file;
         let has_holes = !holes.is_empty();
         log.set_holes(holes, &stand_ins);
         if listing.has_removals {
@@ -444,6 +447,7 @@ impl OpenLog {
             config: ArcSwap::from_pointee(self.config),
             segments: ArcSwap::from_pointee(segments),
             log_start_offset: AtomicI64::new(log_start_offset),
+            start_file: Mutex::default(),
             high_watermark: AtomicI64::new(high_watermark),
             log_end_offset: AtomicI64::new(log_end_offset),
             recovered_end_offset: log_end_offset,

@@ -72,6 +72,7 @@ impl Log {
         } else {
             saved?;
         }
+        self.update_start_file();
         Ok(start)
     }
 

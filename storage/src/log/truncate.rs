@@ -107,6 +107,7 @@ impl Log {
         // these.
         remove(&self.location().dir.join(RECOVERY_MARK))?;
         self.lower_checkpoints(new_end)?;
+        self.remove_start_file_beyond(new_end)?;
         // This segment becomes the active one, so all of it counts as dirty for compaction again.
         self.location()
             .log_dir
@@ -363,6 +364,7 @@ impl Log {
             .remove(&self.topic_partition)?;
         // Whichever old segments a crash leaves, they do not end before the recovery point.
         self.lower_checkpoints(offset.min(self.log_start_offset()))?;
+        self.remove_start_file_beyond(offset)?;
         let replace = || {
             self.cut_off(self.segments.load_full().as_slice(), kept_at_ms)?;
             self.remove_snapshots(|_| true);

@@ -16,6 +16,9 @@ const RECOVERY_POINT: OffsetOf = |log| Some(log.for_checkpoint(log.recovery_poin
 const HIGH_WATERMARK: OffsetOf = |log| Some(log.for_checkpoint(log.high_watermark()));
 const LOG_START: OffsetOf = Log::log_start_for_checkpoint;
 
+/// A copy of the log start checkpoint that earlier releases keep. After a downgrade, they would trust an outdated one.
+const OLD_LOG_START_BACKUP: &str = "log-start-offsets.backup";
+
 impl LogManager {
     /// Writes recovery points, high watermarks and log starts.
     ///
@@ -43,6 +46,7 @@ impl LogManager {
                 }
             }
         }
+        logs.iter().for_each(|log| log.update_start_file());
         result
     }
 
@@ -99,15 +103,16 @@ impl LogManager {
         }
     }
 
-    /// Writes the log start checkpoint and its backup in each directory with logs where either is missing, damaged or
-    /// outdated.
-    pub(super) fn restore_log_start_checkpoints(&self) {
+    /// Stores the start offsets of the logs just opened wherever they are missing: in a log's own directory, or in the
+    /// checkpoint.
+    pub(super) fn write_missing_log_starts(&self) {
         let logs = self.logs_where(|log| *log.topic_partition().topic != *CLUSTER_METADATA_TOPIC);
+        logs.iter().for_each(|log| log.update_start_file());
         for log_dir in &self.dirs {
             if logs.iter().any(|log| log.lies_in(log_dir))
-                && let Err(error) = log_dir.log_start_offsets.create_if_absent()
+                && let Err(error) = complete_log_start_checkpoint(log_dir)
             {
-                tracing::warn!(%error, "cannot write the log start offset checkpoint and its backup");
+                tracing::warn!(%error, "cannot write the log start offset checkpoint");
                 log_dir.note_error(&error);
             }
         }
@@ -131,4 +136,15 @@ impl LogManager {
             }
         }
     }
+}
+
+fn complete_log_start_checkpoint(log_dir: &LogDir) -> Result<(), StorageError> {
+    log_dir.log_start_offsets.create_if_absent()?;
+    log_dir.log_start_offsets.save_all()?;
+    let backup = log_dir.path().join(OLD_LOG_START_BACKUP);
+    if backup.exists() {
+        highwater_host::fs::remove_file(&backup)
+            .map_err(|error| StorageError::io("remove", &backup, error))?;
+    }
+    Ok(())
 }

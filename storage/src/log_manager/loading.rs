@@ -96,7 +96,7 @@ impl LogManager {
         logs.iter().for_each(|log| self.in_use.register(log));
         self.lower_high_watermark_checkpoints(&logs);
         self.write_missing_recovery_points();
-        self.restore_log_start_checkpoints();
+        self.write_missing_log_starts();
         second
     }
 

@@ -35,7 +35,7 @@ mod letter_case;
 mod loading;
 mod move_folders;
 mod moves;
-pub(crate) mod names;
+mod names;
 mod sweeps;
 mod types;
 mod unloaded;
@@ -392,7 +392,7 @@ impl LogManager {
         if *topic_partition.topic != *CLUSTER_METADATA_TOPIC {
             // By this file, recovery tells a gap that a power cut left from one in a log that was copied here.
             log_dir.recovery_points.create_if_absent()?;
-            // Without these files, a crash during the first deletion would look like their loss.
+            // Without this file, a crash during the first deletion would look like its loss.
             log_dir.log_start_offsets.create_if_absent()?;
         }
         fs::create_dir(&dir).map_err(|error| StorageError::io("create", &dir, error))?;

@@ -3,7 +3,7 @@
 use super::*;
 
 const CHECKPOINT: &str = "log-start-offset-checkpoint";
-const BACKUP: &str = "log-start-offsets.backup";
+const START_FILE: &str = "t-0/00000000000000000015.0.start";
 
 /// What a fault leaves of a file's bytes; `None` for no file.
 type Damage = fn(&[u8]) -> Option<Vec<u8>>;
@@ -36,15 +36,23 @@ fn starting_at(start: i64, is_clean: bool) -> tempfile::TempDir {
     dir
 }
 
-/// Starts and crashes. Returns the log start offset, or why the start has failed.
-fn log_start(dir: &Path) -> Result<i64, String> {
-    let settings = LogManagerSettings {
-        log_dirs: vec![dir.to_owned()],
-        ..LogManagerSettings::default()
-    };
-    let logs = LogManager::open_usable(settings).map_err(|error| error.to_string())?;
+/// Starts and crashes. Returns the log start offset.
+fn log_start(dir: &Path) -> i64 {
+    let logs = open(&[dir]);
     load(&logs);
-    Ok(logs.get(&tp("t", 0)).unwrap().log_start_offset())
+    logs.get(&tp("t", 0)).unwrap().log_start_offset()
+}
+
+/// Moves the log's folder from `dir` to a new log directory.
+fn moved_from(dir: &Path, is_target_in_use: bool) -> tempfile::TempDir {
+    let target = tempfile::tempdir().unwrap();
+    let logs = open(&[target.path()]);
+    if is_target_in_use {
+        create(&logs, &tp("other", 0));
+    }
+    logs.close(1).unwrap();
+    std::fs::rename(dir.join("t-0"), target.path().join("t-0")).unwrap();
+    target
 }
 
 #[test]
@@ -52,66 +60,89 @@ fn either_file_restores_the_other() {
     for is_clean in [false, true] {
         let dir = starting_at(15, is_clean);
         for fault in DAMAGES {
-            for name in [CHECKPOINT, BACKUP] {
-                damage(dir.path(), name, fault);
-                assert_eq!(log_start(dir.path()), Ok(15));
-            }
-        }
-    }
-}
-
-#[test]
-fn without_a_backup_the_start_fails_and_says_how_to_go_on() {
-    for fault in DAMAGES {
-        for fault_of_backup in [MISSING, ZEROED] {
-            let dir = starting_at(15, true);
             damage(dir.path(), CHECKPOINT, fault);
-            damage(dir.path(), BACKUP, fault_of_backup);
-            for _ in 0..2 {
-                let message = log_start(dir.path()).unwrap_err();
-                assert!(message.contains("printf '0\\n0\\n' >"), "{message}");
-            }
-            std::fs::write(dir.path().join(CHECKPOINT), "0\n0\n").unwrap();
-            assert_eq!(log_start(dir.path()), Ok(0));
+            assert_eq!(log_start(dir.path()), 15);
+            damage(dir.path(), START_FILE, MISSING);
+            assert_eq!(log_start(dir.path()), 15);
         }
     }
 }
 
 #[test]
-fn a_directory_of_kafka_or_an_earlier_release_needs_no_checkpoint_before_its_first_deletion() {
-    for fault in [MISSING, EMPTIED] {
-        let dir = starting_at(0, true);
-        damage(dir.path(), CHECKPOINT, fault);
-        damage(dir.path(), BACKUP, MISSING);
-        assert_eq!(log_start(dir.path()), Ok(0));
+fn the_log_start_moves_with_the_folder() {
+    for is_target_in_use in [false, true] {
+        let target = moved_from(starting_at(15, true).path(), is_target_in_use);
+        assert_eq!(log_start(target.path()), 15);
+        let checkpoint = std::fs::read_to_string(target.path().join(CHECKPOINT));
+        assert_eq!(checkpoint.unwrap(), "0\n1\nt 0 15\n");
     }
 }
 
 #[test]
-fn a_checkpoint_that_another_broker_has_written_replaces_the_backup() {
-    let dir = starting_at(15, true);
-    std::fs::write(dir.path().join(CHECKPOINT), "0\n1\nt 0 17\n").unwrap();
-    assert_eq!(log_start(dir.path()), Ok(17));
-    damage(dir.path(), CHECKPOINT, ZEROED);
-    assert_eq!(log_start(dir.path()), Ok(17));
-}
-
-#[test]
-fn a_checkpoint_that_the_log_and_the_backup_contradict_is_corrected() {
-    for text in ["0\n1\nt 0 11\n", "0\n1\nt 1 15\n"] {
+fn a_log_start_that_was_only_in_memory_moves_after_a_checkpoint_or_a_clean_shutdown() {
+    for is_clean in [false, true] {
         let dir = starting_at(15, true);
-        std::fs::write(dir.path().join(CHECKPOINT), text).unwrap();
-        assert_eq!(log_start(dir.path()), Ok(15));
-        damage(dir.path(), CHECKPOINT, ZEROED);
-        assert_eq!(log_start(dir.path()), Ok(15));
+        let logs = open(&[dir.path()]);
+        load(&logs);
+        let log = logs.get(&tp("t", 0)).unwrap();
+        log.follow_log_start_offset(20).unwrap();
+        if is_clean {
+            logs.close(1).unwrap();
+        } else {
+            logs.write_checkpoints().unwrap();
+        }
+        assert_eq!(log_start(moved_from(dir.path(), true).path()), 20);
     }
 }
 
 #[test]
-fn the_backup_from_an_earlier_topic_of_that_name_deletes_nothing() {
-    for start in [0, 5] {
-        let dir = starting_at(start, true);
-        std::fs::write(dir.path().join(BACKUP), "0\n1\nt 0 15\n").unwrap();
-        assert_eq!(log_start(dir.path()), Ok(start));
+fn the_higher_of_the_two_offsets_counts() {
+    for (entry, start) in [("t 0 17", 17), ("t 0 11", 15), ("t 1 17", 15)] {
+        let dir = starting_at(15, true);
+        std::fs::write(dir.path().join(CHECKPOINT), format!("0\n1\n{entry}\n")).unwrap();
+        assert_eq!(log_start(dir.path()), start);
+        damage(dir.path(), CHECKPOINT, ZEROED);
+        assert_eq!(log_start(dir.path()), start);
+    }
+}
+
+#[test]
+fn without_both_files_a_log_starts_with_its_leader_epochs() {
+    for fault in [MISSING, EMPTIED, ZEROED] {
+        let whole = starting_at(0, true);
+        damage(whole.path(), CHECKPOINT, fault);
+        assert_eq!(log_start(whole.path()), 0);
+
+        let dir = starting_at(15, true);
+        damage(dir.path(), CHECKPOINT, fault);
+        damage(dir.path(), START_FILE, MISSING);
+        let (start, logged) = crate::log::tests::logged(|| log_start(dir.path()));
+        assert_eq!(start, 14);
+        assert!(logged.contains("the log start offset is lost"), "{logged}");
+    }
+}
+
+#[test]
+fn records_that_take_the_offsets_of_deleted_ones_are_not_deleted() {
+    // Apache Kafka leaves the start file when it truncates.
+    for (is_file_left, epoch, count) in [(false, 0, 20), (true, 1, 20), (true, 0, 10)] {
+        let dir = starting_at(15, true);
+        let logs = open(&[dir.path()]);
+        load(&logs);
+        let log = logs.get(&tp("t", 0)).unwrap();
+        log.truncate_to(0).unwrap();
+        let mut batch = RecordBatchBuilder::new();
+        for _ in 0..count {
+            batch.append(NOW_MS, None, None);
+        }
+        let batch = batch.build().unwrap();
+        log.append_as_leader(&batch, LeaderEpoch(epoch), AppendOrigin::Client, NOW_MS)
+            .unwrap();
+        drop((log, logs));
+        if is_file_left {
+            std::fs::write(dir.path().join(START_FILE), "").unwrap();
+        }
+        assert_eq!(log_start(dir.path()), 0);
+        assert!(!dir.path().join(START_FILE).exists());
     }
 }

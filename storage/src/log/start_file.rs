@@ -1,0 +1,196 @@
+//! The copy of the log start offset that lies in the partition's own directory.
+//!
+//! DeleteRecords can leave records in a log's first segment. `log-start-offset-checkpoint` says that they are deleted,
+//! but it can be damaged, and it stays behind when the partition's directory is moved. So such a log also has the empty
+//! file `OFFSET.EPOCH.start`, and opens at the higher of the two offsets.
+//!
+//! A name needs no free block and cannot be half written. It is not synced for its own sake: the checkpoint makes a
+//! deletion durable, with one write for many partitions.
+//!
+//! Apache Kafka and earlier releases ignore the file, and may truncate the log and fill it with other records. The
+//! leader epoch in the name tells those from the deleted ones.
+
+use std::path::{Path, PathBuf};
+
+use highwater_host::fs;
+
+use super::Log;
+use super::listing::{Listing, START_SUFFIX, remove, sync_dir};
+use super::open::OpenLog;
+use crate::errors::{ReadError, StorageError, if_found};
+use crate::leader_epoch_cache::LeaderEpochCache;
+use crate::segment::{Segment, base_offset_of, file_name};
+use crate::types::CLUSTER_METADATA_TOPIC;
+
+/// Says that the records below `offset` are deleted, and that none of them is of a later epoch than `leader_epoch`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct StartFile {
+    offset: i64,
+    leader_epoch: i32,
+}
+
+impl StartFile {
+    fn parse(name: &str) -> Option<Self> {
+        let (offset, leader_epoch) = name.strip_suffix(START_SUFFIX)?.split_once('.')?;
+        Some(Self {
+            offset: base_offset_of(offset, "")?,
+            leader_epoch: leader_epoch.parse().ok()?,
+        })
+    }
+
+    fn path_in(self, dir: &Path) -> PathBuf {
+        let suffix = format!(".{}{START_SUFFIX}", self.leader_epoch);
+        dir.join(file_name(self.offset, &suffix))
+    }
+}
+
+impl OpenLog {
+    /// Raises the checkpoint's log start offset to what the partition's own files say. Returns the start file that fits
+    /// `segments`, which end at `end_offset`, and removes any other.
+    pub(super) fn recover_log_start(
+        &mut self,
+        listing: &Listing,
+        segments: &[Segment],
+        end_offset: i64,
+        epochs: &LeaderEpochCache,
+    ) -> Result<Option<StartFile>, StorageError> {
+        let mut kept = None;
+        let highest_first = listing.start_files.iter().rev();
+        for file in highest_first.filter_map(|name| StartFile::parse(name)) {
+            if kept.is_none()
+                && file.offset <= end_offset
+                && epoch_before(segments, file.offset)? <= Some(file.leader_epoch)
+            {
+                kept = Some(file);
+            } else {
+                remove(&file.path_in(&self.dir))?;
+                sync_dir(&self.dir)?;
+            }
+        }
+        let own = match kept {
+            Some(file) => Some(file.offset),
+            None => self.log_start_by_epochs(segments, epochs)?,
+        };
+        let first_offset = segments.first().map(Segment::base_offset);
+        if own > self.log_start_offset.max(first_offset) {
+            tracing::info!(
+                topic_partition = %self.topic_partition, log_start_offset = own, in_checkpoint = self.log_start_offset,
+                "taking the log start offset from the partition's directory"
+            );
+            self.log_start_offset = own;
+            let checkpoint = &self.log_dir.log_start_offsets;
+            checkpoint.next_write().put(&self.topic_partition, own);
+        }
+        Ok(kept)
+    }
+
+    /// For a log that has lost its checkpoint before it got a start file: where its leader epochs begin, if a deletion
+    /// has cut the first one short. Apache Kafka cuts at the log start, and Highwater one offset before it.
+    fn log_start_by_epochs(
+        &self,
+        segments: &[Segment],
+        epochs: &LeaderEpochCache,
+    ) -> Result<Option<i64>, StorageError> {
+        let recovery_point = self.log_dir.recovery_points.get(&self.topic_partition);
+        let was_moved = self.was_clean && recovery_point.is_none();
+        let is_lost = self.log_start_offset.is_none()
+            && (was_moved || !self.log_dir.log_start_offsets.exists())
+            && !self.is_metadata();
+        let Some(first) = epochs.entries().first().filter(|_| is_lost) else {
+            return Ok(None);
+        };
+        if epoch_before(segments, first.start_offset)? != Some(first.epoch) {
+            return Ok(None);
+        }
+        tracing::warn!(
+            topic_partition = %self.topic_partition, offset = first.start_offset,
+            "the log start offset is lost, so the log starts where its leader epochs begin. If the record at this \
+             offset was deleted, delete it again"
+        );
+        Ok(Some(first.start_offset))
+    }
+}
+
+/// The leader epoch of the record just before `offset`, if `segments` have it and it can be read.
+fn epoch_before(segments: &[Segment], offset: i64) -> Result<Option<i32>, StorageError> {
+    let Some(segment) = segments
+        .iter()
+        .rfind(|segment| segment.base_offset() < offset)
+    else {
+        return Ok(None);
+    };
+    match segment.use_briefly(|| segment.find(offset - 1, segment.size())) {
+        Ok(Some(found)) if found.header.base_offset < offset => {
+            Ok(Some(found.header.partition_leader_epoch))
+        }
+        Err(ReadError::Storage(error)) => Err(error),
+        Ok(_) | Err(_) => Ok(None),
+    }
+}
+
+impl Log {
+    /// Brings the start file up to date. After an error, which is logged, the next checkpoint tries again.
+    pub(crate) fn update_start_file(&self) {
+        let stored = self.start_file.lock().map(|file| file.offset);
+        if stored != self.offset_for_start_file() {
+            let _rewriting = self.rewriting.lock();
+            if self.check_open().is_ok() {
+                self.update_start_file_locked();
+            }
+        }
+    }
+
+    /// As [`Log::update_start_file`], for a caller that holds the rewriting lock.
+    pub(super) fn update_start_file_locked(&self) {
+        let wanted = self.offset_for_start_file().map(|offset| {
+            let last_deleted = self.epochs.read().epoch_before_start(offset);
+            let epoch = last_deleted.or_else(|| self.latest_epoch());
+            StartFile {
+                offset,
+                leader_epoch: epoch.map_or(i32::MAX, |epoch| epoch.0),
+            }
+        });
+        if let Err(error) = self.replace_start_file(wanted) {
+            tracing::warn!(
+                topic_partition = %self.topic_partition, %error,
+                "cannot store the log start offset in the partition's directory"
+            );
+        }
+    }
+
+    /// Removes the start file before the log is truncated to an `end_offset` below it. The caller holds the rewriting
+    /// lock, and syncs the directory before the next append.
+    pub(super) fn remove_start_file_beyond(&self, end_offset: i64) -> Result<(), StorageError> {
+        let kept = self
+            .start_file
+            .lock()
+            .filter(|file| file.offset <= end_offset);
+        self.replace_start_file(kept)
+    }
+
+    /// The metadata log needs no start file: its snapshots tell where it starts.
+    fn offset_for_start_file(&self) -> Option<i64> {
+        self.log_start_for_checkpoint()
+            .filter(|_| *self.topic_partition.topic != *CLUSTER_METADATA_TOPIC)
+    }
+
+    fn replace_start_file(&self, new: Option<StartFile>) -> Result<(), StorageError> {
+        let old = *self.start_file.lock();
+        if old == new {
+            return Ok(());
+        }
+        let dir = &self.location().dir;
+        let old_path = old.map(|file| file.path_in(dir));
+        if let Some(path) = new.map(|file| file.path_in(dir)) {
+            let failed = |error| StorageError::io("create", &path, error);
+            let renamed = old_path.map_or(Ok(None), |old| if_found(fs::rename(old, &path)));
+            if renamed.map_err(failed)?.is_none() {
+                fs::create(&path).map_err(failed)?;
+            }
+        } else if let Some(path) = old_path {
+            remove(&path)?;
+        }
+        *self.start_file.lock() = new;
+        Ok(())
+    }
+}

@@ -269,6 +269,24 @@ impl Log {
         *self.holes.write() = holes;
     }
 
+    /// Notes the first [stand-in segment](super::lost_markers) of `listing` in whose place the log has batches of its
+    /// own again. Those cover the offset ranges `extents`.
+    pub(super) fn note_replaced_stand_in(&self, listing: &Listing, extents: &[Range<i64>]) {
+        let is_replaced = |offset: &i64| extents.iter().any(|extent| extent.contains(offset));
+        let mut stand_ins = listing
+            .placeholders
+            .range(self.log_start_offset() + 1..)
+            .copied();
+        *self.replaced_stand_in.lock() = stand_ins.find(is_replaced);
+    }
+
+    /// Tells once at which offset the start has found a lost segment restored, and has removed the abort markers that
+    /// stood in for it. Replicas that have copied those markers now differ from this log.
+    #[doc(hidden)]
+    pub fn take_replaced_stand_in(&self) -> Option<i64> {
+        self.replaced_stand_in.lock().take()
+    }
+
     /// The lowest hole: an offset range whose records the start has found lost or doubtful, as after a segment file was
     /// removed. Holes that were truncated away or accepted since do not count.
     #[doc(hidden)]

@@ -208,6 +208,8 @@ pub struct Log {
     has_unsynced_deletion: AtomicBool,
     /// The known [`holes`], in order of their offsets.
     holes: RwLock<Vec<holes::Hole>>,
+    /// See [`Log::take_replaced_stand_in`].
+    replaced_stand_in: Mutex<Option<i64>>,
     /// The files in which truncations have kept the removed batches; see [`truncated`].
     truncated: Mutex<Vec<TruncatedFile>>,
     removals: removals::RemovalState,

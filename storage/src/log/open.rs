@@ -173,6 +173,9 @@ impl OpenLog {
         *log.start_file.lock() = start_file;
         let has_holes = !holes.is_empty();
         log.set_holes(holes, &stand_ins);
+        if have_changed {
+            log.note_replaced_stand_in(&listing, &extents);
+        }
         if listing.has_removals {
             log.load_removals()?;
         }
@@ -464,6 +467,7 @@ impl OpenLog {
             owes_epochs: AtomicBool::new(false),
             has_unsynced_deletion: AtomicBool::new(false),
             holes: RwLock::default(),
+            replaced_stand_in: Mutex::default(),
             truncated: Mutex::new(listing.truncated.clone()),
             removals: Default::default(),
             outdated: Default::default(),

@@ -274,6 +274,26 @@ impl Partition {
         Ok(change)
     }
 
+    /// Names the other `replicas` if this one has got a lost segment back. Replication compares only
+    /// the ends of logs, so it never repairs those that copied the log without the segment.
+    fn report_restored_segment(&self, replicas: &[BrokerId]) {
+        let Some(offset) = self.log.take_replaced_stand_in() else {
+            return;
+        };
+        let others = replicas
+            .iter()
+            .filter(|id| **id != self.context.local_broker());
+        let brokers = Vec::from_iter(others.map(|id| id.0));
+        if !brokers.is_empty() {
+            tracing::error!(
+                topic_partition = %self.topic_partition, offset, ?brokers,
+                "a lost segment is back, and the replicas on these brokers must be copied again: if they copied this \
+                 log meanwhile, they lack its records and have its transactions as aborted. Make this broker the \
+                 leader. Then stop each of them in turn, move the partition's directory away, and start it"
+            );
+        }
+    }
+
     /// The part of [`become_as`](Self::become_as) under the role lock: runs the state machine,
     /// records the start of a new leader epoch in the log, and publishes the new view.
     pub(super) fn change_role(
@@ -282,6 +302,7 @@ impl Partition {
         next: Leadership,
         uncounted: &[BrokerId],
     ) -> Result<(FetcherChange, DeferredEffects), PartitionError> {
+        self.report_restored_segment(&next.replicas);
         self.apply_recorded_deletions(next.leader == Some(self.context.local_broker()));
         let offsets = self.offsets();
         let was_leader = role.replica.as_leader().is_some();

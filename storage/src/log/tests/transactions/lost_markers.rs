@@ -179,9 +179,13 @@ fn a_marker_that_is_restored_in_the_place_of_its_stand_in_counts() {
     let path = fixture.dir().join(file_name(middle, ".log"));
     let backup = std::fs::read(&path).unwrap();
     lose(&fixture, middle);
-    fixture.open().close().unwrap();
+    let log = fixture.open();
+    assert_eq!(log.take_replaced_stand_in(), None);
+    log.close().unwrap();
     std::fs::write(&path, backup).unwrap();
-    assert_eq!(committed(&fixture.open()), [0, 2]);
+    let log = fixture.open();
+    assert_eq!(committed(&log), [0, 2]);
+    assert_eq!(log.take_replaced_stand_in(), Some(middle));
 }
 
 #[test]

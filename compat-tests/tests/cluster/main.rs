@@ -24,6 +24,7 @@ mod holes;
 mod in_flight;
 mod isr_proposals;
 mod librdkafka;
+mod lost_markers;
 mod markers;
 mod memory;
 mod metrics;

@@ -149,7 +149,7 @@ fn a_marker_that_was_given_up_does_not_end_the_next_transaction() {
 }
 
 #[test]
-fn a_new_leader_goes_on_with_an_open_transaction_unless_it_has_lost_the_marker() {
+fn a_new_leader_goes_on_with_an_open_transaction_and_aborts_one_whose_outcome_is_lost() {
     let options = ClusterOptions::new()
         .with_controller_apart()
         .set("transaction.state.log.num.partitions", 1);
@@ -186,11 +186,14 @@ fn a_new_leader_goes_on_with_an_open_transaction_unless_it_has_lost_the_marker()
                 (!error.is_some_and(|it| it.is_retriable())).then_some(error)
             })
         };
-        for topic in ["lost", "unwritten"] {
-            add(&producer, topic);
-            assert_eq!(write(cluster, topic, 0), None);
+        // The coordinator remembers only the second of these aborts.
+        for sequence in 0..2 {
+            for topic in ["lost", "unwritten"] {
+                add(&producer, topic);
+                assert_eq!(write(cluster, topic, sequence), None);
+            }
+            end(&producer, false);
         }
-        end(&producer, false);
         add(&producer, "ongoing");
         assert_eq!(write(cluster, "ongoing", 0), None);
 
@@ -217,6 +220,14 @@ fn a_new_leader_goes_on_with_an_open_transaction_unless_it_has_lost_the_marker()
             let aborted = data.aborted_transactions.iter().flatten();
             let aborted = Vec::from_iter(aborted.map(|txn| txn.first_offset));
             assert_eq!((data.last_stable_offset, aborted), (2, vec![0]), "{topic}");
+            let log = cluster.node(other).unwrap().log();
+            let mut warnings = log
+                .lines()
+                .filter(|line| line.contains("does not know its outcome"));
+            assert!(
+                warnings.any(|line| line.contains(&format!("{topic}-0"))),
+                "{log}"
+            );
         }
     });
 }

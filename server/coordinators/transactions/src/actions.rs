@@ -1,6 +1,6 @@
 //! Carries out what a shard asks for, and reports back to it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::{iter, mem};
 
@@ -12,7 +12,7 @@ use highwater_storage::TopicPartition;
 use kafka_protocol::ResponseError;
 use tokio::sync::Semaphore;
 
-use crate::markers::{MARKER_BYTES, MarkerSender, TxnMarker};
+use crate::markers::{MARKER_BYTES, MarkerResult, MarkerSender, MarkerTarget, TxnMarker};
 use crate::metadata::TransactionalId;
 use crate::state::{Action, TransactionShard};
 
@@ -95,7 +95,23 @@ impl Actions {
                 id,
                 marker,
                 partitions,
-            } => self.send_markers(shard, id, marker, partitions.into()),
+            } => self.send_markers(shard, id, marker, partitions),
+            Action::RepeatMarker {
+                producer_id,
+                coordinator_epoch,
+                target,
+            } => {
+                let (partition, owner) = (target.partition.clone(), shard.clone());
+                let repeated = self.markers.repeat(producer_id, coordinator_epoch, target);
+                spawn_while_loaded(shard, async move {
+                    if let Err(error) = repeated.await {
+                        tracing::warn!(%partition, producer_id, %error, "a lost transaction marker cannot be written again");
+                    }
+                    report(&owner, |state, now| {
+                        state.on_repeated(partition, producer_id, now)
+                    });
+                });
+            }
             Action::AllocateProducerId { id } => {
                 let (allocated, target) = (self.producer_ids.allocate(), shard.clone());
                 spawn_while_loaded(shard, async move {
@@ -115,21 +131,34 @@ impl Actions {
         shard: &SharedShard,
         id: TransactionalId,
         marker: TxnMarker,
-        partitions: VecDeque<TopicPartition>,
+        partitions: Vec<TopicPartition>,
     ) {
-        let (markers, target) = (Arc::clone(&self.markers), shard.clone());
-        let send = move |partitions: &[_]| markers.send(marker, partitions);
-        let report = move |results: Vec<(TopicPartition, _)>| {
-            let written = Vec::from_iter(results.into_iter().filter_map(|(partition, result)| {
-                is_settled(&id, &partition, result).then_some(partition)
-            }));
+        let targets = shard.read(|state| {
+            let target = |partition| state.marker_target(partition, marker.producer.id);
+            VecDeque::from_iter(partitions.into_iter().map(target))
+        });
+        // If the shard is unloaded, the next one starts over from the log.
+        let Ok(targets) = targets else { return };
+        let (markers, owner) = (Arc::clone(&self.markers), shard.clone());
+        let send = move |targets: &[_]| markers.send_to(marker, targets);
+        let report = move |results: Vec<(MarkerTarget, MarkerResult)>| {
+            let (mut written, mut ended) = (Vec::new(), BTreeMap::new());
+            for (MarkerTarget { partition, .. }, result) in results {
+                if let Ok(Some(outcome)) = result {
+                    ended.insert(partition.clone(), outcome);
+                }
+                if is_settled(&id, &partition, result.map(drop)) {
+                    written.push(partition);
+                }
+            }
             if !written.is_empty() {
-                report(&target, |state, now| {
+                report(&owner, |state, now| {
+                    state.on_ended(&id, marker.producer.id, ended);
                     state.on_markers_written(&id, &written, now)
                 });
             }
         };
-        let mut all = self.room.clone().send_all(partitions, send, report).boxed();
+        let mut all = self.room.clone().send_all(targets, send, report).boxed();
         if (&mut all).now_or_never().is_none() {
             spawn_while_loaded(shard, all);
         }

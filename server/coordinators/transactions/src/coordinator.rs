@@ -10,7 +10,7 @@ use highwater_diagnosis::groups::TimedOutTransaction;
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
-use highwater_storage::{BrokerId, TopicPartition};
+use highwater_storage::{BrokerId, LeaderEpoch, TopicPartition};
 use kafka_protocol::ResponseError;
 
 use crate::TxnPosition;
@@ -18,6 +18,7 @@ use crate::actions::{Actions, MarkerRoom, ProducerIdSource};
 use crate::log::TransactionLog;
 use crate::markers::MarkerSender;
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionState};
+use crate::outcome::TxnIdentity;
 use crate::records::MAX_ID_BYTES;
 use crate::state::{Outcome, Request, TransactionShard, VerificationSwitch};
 
@@ -116,6 +117,22 @@ impl TransactionCoordinator {
         self.feature_level
             .store(image.transaction_version(), Ordering::Relaxed);
         self.shards.on_metadata(image, delta, local_broker);
+        self.repeat_markers_for_new_leaders(image, delta);
+    }
+
+    fn repeat_markers_for_new_leaders(&self, image: &ClusterImage, delta: &ClusterDelta) {
+        let shards = self.shards.shards();
+        if shards.is_empty() || delta.changed_partitions.is_empty() {
+            return;
+        }
+        let epochs = leader_epochs(image, delta);
+        // In a task, because a shard may be waiting for its disk.
+        highwater_host::task::spawn(async move {
+            for shard in shards {
+                // A shard that is not loaded repeats all its markers once it is.
+                let _ = shard.run(|state, now| ((), state.on_leader_epochs(&epochs, now)));
+            }
+        });
     }
 
     /// Answers all parked requests and refuses all later ones.
@@ -181,6 +198,27 @@ impl TransactionCoordinator {
     ) -> Result<Vec<Result<(), ResponseError>>, ResponseError> {
         self.shard(transactional_id)?
             .read(|state| state.verify(transactional_id, producer, partitions))?
+    }
+
+    /// Checks the transactions that a leader has `inherited` from an earlier one, before the producer writes again.
+    ///
+    /// # Errors
+    /// One that clients retry, if such a transaction has ended. Its marker is then on its way again.
+    #[doc(hidden)]
+    pub fn check_inherited(
+        &self,
+        transactional_id: &str,
+        producer_id: i64,
+        inherited: &[(TopicPartition, TxnIdentity)],
+    ) -> Result<(), ResponseError> {
+        if inherited.is_empty() {
+            return Ok(());
+        }
+        let shard = self.shard(transactional_id)?;
+        if shard.run(|state, now| state.repeat_lost_markers(producer_id, inherited, now))? {
+            return Err(ResponseError::CoordinatorLoadInProgress);
+        }
+        Ok(())
     }
 
     /// EndTxn: answers when the decision is committed, with the id and epoch for the next transaction.
@@ -277,4 +315,24 @@ impl TransactionCoordinator {
             Err(error) => Answer::Ready(Err(error)),
         }
     }
+}
+
+/// The leader epochs of the partitions that have changed and have a leader.
+fn leader_epochs(image: &ClusterImage, delta: &ClusterDelta) -> Vec<(TopicPartition, LeaderEpoch)> {
+    let mut epochs = Vec::new();
+    for (topic_id, indexes) in &delta.changed_partitions {
+        let Some(topic) = image.topic_by_id(*topic_id) else {
+            continue;
+        };
+        epochs.extend(indexes.iter().filter_map(|&index| {
+            let led = topic
+                .partition(index)
+                .filter(|state| state.leader.is_some())?;
+            Some((
+                TopicPartition::new(topic.name.clone(), index),
+                led.leader_epoch,
+            ))
+        }));
+    }
+    epochs
 }

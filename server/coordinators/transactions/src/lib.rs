@@ -14,15 +14,20 @@ mod coordinator;
 mod log;
 mod markers;
 mod metadata;
+mod outcome;
 mod records;
 mod state;
 
 pub use actions::ProducerIdSource;
 pub use coordinator::{TransactionCoordinator, TransactionMetrics, coordinator_of};
 pub use highwater_coordinator::Answer;
+#[doc(hidden)]
+pub use markers::{MarkerResult, MarkerTarget};
 pub use markers::{MarkerSender, TxnMarker};
 pub use metadata::{
     EPOCH_PER_TRANSACTION, ProducerIdAndEpoch, TransactionMetadata, TransactionState,
 };
+#[doc(hidden)]
+pub use outcome::{TxnIdentity, TxnOutcome};
 #[doc(hidden)]
 pub use state::TxnPosition;

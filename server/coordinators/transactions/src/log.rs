@@ -20,14 +20,12 @@ impl CoordinatorLog<TransactionShard> for TransactionLog {
         append: &Append,
         now_ms: i64,
     ) -> Result<Appended, ResponseError> {
-        let records = append.records();
-        let records = Vec::from_iter(records.map(|record| (record.key(), record.value())));
-        let sizes = records.iter().map(|(key, value)| RecordSize {
-            bytes: key.len() + value.as_ref().map_or(0, Vec::len),
-            begins_unit: true,
-        });
-        let sizes = Vec::from_iter(sizes);
         let mut max_bytes = self.0.max_batch_bytes(partition)?;
+        let records = Vec::from_iter(append.records().map(|record| encode(record, max_bytes)));
+        let sizes = records
+            .iter()
+            .map(|(key, value)| record_size(key, value.as_deref()));
+        let sizes = Vec::from_iter(sizes);
         let is_growth = append.is_growth();
         if !is_growth {
             max_bytes = max_bytes.max(room_for_largest(&sizes));
@@ -92,5 +90,22 @@ impl CoordinatorLog<TransactionShard> for TransactionLog {
         leader_epoch: i32,
     ) -> Result<Option<Commit>, ResponseError> {
         self.0.commit_of_end(partition, leader_epoch)
+    }
+}
+
+/// The key and the value of `record`. Its outcomes are left out if they do not fit into a batch of `max_bytes`: the
+/// producer's next transaction may be in the same append, and must not be refused for them.
+fn encode(record: &TransactionRecord, max_bytes: usize) -> (Vec<u8>, Option<Vec<u8>>) {
+    let (key, value) = (record.key(), record.value());
+    if room_for_largest(&[record_size(&key, value.as_deref())]) > max_bytes {
+        return (key, record.value_without_outcomes());
+    }
+    (key, value)
+}
+
+fn record_size(key: &[u8], value: Option<&[u8]>) -> RecordSize {
+    RecordSize {
+        bytes: key.len() + value.map_or(0, <[u8]>::len),
+        begins_unit: true,
     }
 }

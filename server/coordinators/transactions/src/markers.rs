@@ -1,10 +1,11 @@
 //! The interface between the coordinator and the leaders of a transaction's partitions.
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt, TryFutureExt};
 use highwater_storage::TopicPartition;
 use kafka_protocol::ResponseError;
 
 use crate::metadata::ProducerIdAndEpoch;
+use crate::outcome::TxnOutcome;
 
 /// The memory of a marker that is on its way to one partition.
 pub(crate) const MARKER_BYTES: usize = 1536;
@@ -21,6 +22,19 @@ pub struct TxnMarker {
     pub transaction_version: i16,
 }
 
+/// A partition that gets a marker.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MarkerTarget {
+    pub partition: TopicPartition,
+    /// How earlier transactions of the producer have ended there. If one of them is open again, its outcome counts.
+    pub earlier: Vec<TxnOutcome>,
+}
+
+/// The transaction that a marker has ended, if there was one and the leader tells.
+#[doc(hidden)]
+pub type MarkerResult = Result<Option<TxnOutcome>, ResponseError>;
+
 /// Sends markers to the leaders of partitions.
 pub trait MarkerSender: Send + Sync + 'static {
     /// Returns a future for each partition, in order. It succeeds when the marker is committed or the topic is gone,
@@ -31,4 +45,28 @@ pub trait MarkerSender: Send + Sync + 'static {
         marker: TxnMarker,
         partitions: &[TopicPartition],
     ) -> Vec<BoxFuture<'static, Result<(), ResponseError>>>;
+
+    /// As [`send`](Self::send), and exchanges outcomes with the leaders.
+    #[doc(hidden)]
+    fn send_to(
+        &self,
+        marker: TxnMarker,
+        targets: &[MarkerTarget],
+    ) -> Vec<BoxFuture<'static, MarkerResult>> {
+        let partitions = Vec::from_iter(targets.iter().map(|target| target.partition.clone()));
+        let sent = self.send(marker, &partitions).into_iter();
+        sent.map(|written| written.map_ok(|()| None).boxed())
+            .collect()
+    }
+
+    /// Has the leader, if there is one, write the marker of an earlier transaction again if it has lost it.
+    #[doc(hidden)]
+    fn repeat(
+        &self,
+        _producer_id: i64,
+        _coordinator_epoch: i32,
+        _target: MarkerTarget,
+    ) -> BoxFuture<'static, MarkerResult> {
+        std::future::ready(Ok(None)).boxed()
+    }
 }

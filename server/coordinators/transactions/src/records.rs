@@ -1,6 +1,6 @@
 //! The keys and values of `__transaction_state` in Kafka's own encoding.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use highwater_replication::primitives::{
@@ -9,6 +9,7 @@ use highwater_replication::primitives::{
 use highwater_storage::TopicPartition;
 
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionState, TransactionalId};
+use crate::outcome::TxnOutcome;
 
 /// The longest transactional id that a key can hold.
 pub(crate) const MAX_ID_BYTES: usize = i16::MAX as usize;
@@ -17,6 +18,8 @@ const KEY_VERSION: i16 = 0;
 const PREVIOUS_PRODUCER_ID: u32 = 0;
 const NEXT_PRODUCER_ID: u32 = 1;
 const CLIENT_TRANSACTION_VERSION: u32 = 2;
+/// Highwater's own tag, which others pass over: a list of partitions, and then an outcome for each.
+const ENDED: u32 = 0x4857;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RecordError {
@@ -37,6 +40,8 @@ pub(crate) struct TransactionRecord {
     pub(crate) id: TransactionalId,
     /// The id's state, or `None` for a tombstone.
     pub(crate) metadata: Option<TransactionMetadata>,
+    /// In a completion, what the transaction's markers have ended. Only a value of version 1 stores it.
+    pub(crate) ended: BTreeMap<TopicPartition, TxnOutcome>,
     /// Whether the value has version 1 even if it needs no tagged field.
     pub(crate) is_flexible: bool,
     /// Set in a loaded record whose value has a later version. The id's state is then unknown, and `metadata` is `None`.
@@ -52,6 +57,15 @@ impl TransactionRecord {
     }
 
     pub(crate) fn value(&self) -> Option<Vec<u8>> {
+        let has_outcomes = self.is_flexible && !self.ended.is_empty();
+        self.value_with(has_outcomes.then(|| encode_ended(&self.ended)).as_deref())
+    }
+
+    pub(crate) fn value_without_outcomes(&self) -> Option<Vec<u8>> {
+        self.value_with(None)
+    }
+
+    fn value_with(&self, ended: Option<&[u8]>) -> Option<Vec<u8>> {
         let metadata = self.metadata.as_ref()?;
         let previous = metadata.previous_producer_id.map(i64::to_be_bytes);
         let next = metadata.next_producer_id.map(i64::to_be_bytes);
@@ -63,6 +77,7 @@ impl TransactionRecord {
                 CLIENT_TRANSACTION_VERSION,
                 (metadata.transaction_version != 0).then_some(&version[..]),
             ),
+            (ENDED, ended),
         ];
         // Use the flexible version whenever there are tagged fields, or a change of producer id would not survive a
         // failover.
@@ -95,6 +110,7 @@ impl TransactionRecord {
         let mut record = Self {
             id,
             metadata: None,
+            ended: BTreeMap::new(),
             is_flexible: false,
             is_unreadable: false,
         };
@@ -107,13 +123,28 @@ impl TransactionRecord {
                     return Ok(record);
                 }
             };
-            record.metadata = Some(read_metadata(&mut value, record.is_flexible)?);
+            record.metadata = Some(read_metadata(
+                &mut value,
+                record.is_flexible,
+                &mut record.ended,
+            )?);
         }
         Ok(record)
     }
 }
 
-fn write_partitions(partitions: &BTreeSet<TopicPartition>, is_flexible: bool, out: &mut Vec<u8>) {
+fn encode_ended(ended: &BTreeMap<TopicPartition, TxnOutcome>) -> Vec<u8> {
+    let mut out = Vec::new();
+    write_partitions(ended.keys(), true, &mut out);
+    ended.values().for_each(|outcome| outcome.write(&mut out));
+    out
+}
+
+fn write_partitions<'a>(
+    partitions: impl IntoIterator<Item = &'a TopicPartition>,
+    is_flexible: bool,
+    out: &mut Vec<u8>,
+) {
     let array = Prefix::of_array(is_flexible);
     let partitions = Vec::from_iter(partitions);
     let topics = || partitions.chunk_by(|a, b| a.topic == b.topic);
@@ -161,6 +192,7 @@ fn read_partitions(
 fn read_metadata(
     reader: &mut Reader<'_>,
     is_flexible: bool,
+    ended: &mut BTreeMap<TopicPartition, TxnOutcome>,
 ) -> Result<TransactionMetadata, RecordError> {
     let (id, epoch, timeout_ms) = (reader.int64()?, reader.int16()?, reader.int32()?);
     let [state] = reader.array()?;
@@ -185,9 +217,14 @@ fn read_metadata(
                 PREVIOUS_PRODUCER_ID => metadata.previous_producer_id = other(field.int64()?),
                 NEXT_PRODUCER_ID => metadata.next_producer_id = other(field.int64()?),
                 CLIENT_TRANSACTION_VERSION => metadata.transaction_version = field.int16()?,
+                ENDED => {
+                    for partition in read_partitions(&mut field, true)? {
+                        ended.insert(partition, TxnOutcome::read(&mut field)?);
+                    }
+                }
                 _ => {}
             }
-            Ok::<_, ReadError>(())
+            Ok::<_, RecordError>(())
         })?;
     }
     Ok(metadata)
@@ -244,6 +281,19 @@ mod tests {
             ..old
         };
         assert_eq!(new, expected);
+    }
+
+    #[test]
+    fn a_completion_has_its_outcomes_in_a_tagged_field() {
+        let outcome = format!("{} 0000000000000005 00000002 01", "07".repeat(16));
+        let hex =
+            format!("0001 {PRODUCER} 04 01 {TIMES} 01 d79001 26 02 0261 02 00000003 00 {outcome}");
+        round_trip(&hex);
+        let outcome = decode(&hex).unwrap().ended[&TopicPartition::new("a", 3)];
+        assert_eq!(
+            (outcome.identity.first_offset, outcome.is_commit),
+            (5, true)
+        );
     }
 
     #[test]

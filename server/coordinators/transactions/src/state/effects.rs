@@ -1,11 +1,13 @@
 //! What an operation asks its caller to do.
 
+use std::collections::BTreeMap;
+
 use highwater_config::settings::TransactionConfig;
 use highwater_coordinator::{Now, ReplyToken};
 use highwater_storage::TopicPartition;
 
 use super::transitions::Outcome;
-use crate::markers::TxnMarker;
+use crate::markers::{MarkerTarget, TxnMarker};
 use crate::metadata::{TransactionMetadata, TransactionalId};
 use crate::records::TransactionRecord;
 
@@ -39,6 +41,11 @@ pub(crate) enum Action {
         marker: TxnMarker,
         partitions: Vec<TopicPartition>,
     },
+    RepeatMarker {
+        producer_id: i64,
+        coordinator_epoch: i32,
+        target: MarkerTarget,
+    },
     AllocateProducerId {
         id: TransactionalId,
     },
@@ -65,6 +72,7 @@ impl Step {
         TransactionRecord {
             id: id.clone(),
             metadata,
+            ended: BTreeMap::new(),
             is_flexible: self.feature_level > 0,
             is_unreadable: false,
         }

@@ -8,7 +8,7 @@
 //! The next transaction's first record follows it in the same log, and so cannot be committed without it. No request
 //! therefore waits for the completion record, which saves a round of replication in every transaction.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use highwater_coordinator::ReplyToken;
@@ -21,6 +21,7 @@ use super::first_offsets::FirstOffsets;
 use super::transitions::{Context, Decision, Outcome, Request, complete, decide, fence};
 use crate::markers::TxnMarker;
 use crate::metadata::{TransactionMetadata, TransactionState, TransactionalId};
+use crate::outcome::TxnOutcome;
 use crate::records::TransactionRecord;
 
 /// How long requests wait for a transition before they get CONCURRENT_TRANSACTIONS. The time counts from the start of
@@ -60,6 +61,8 @@ pub(super) struct Entry {
     /// The deadline under which this entry is registered in the shard's timers.
     pub(super) timer_ms: Option<i64>,
     pub(super) is_completion_unwritten: bool,
+    /// What the markers of the last transaction have ended, until its completion is written.
+    pub(super) ended: BTreeMap<TopicPartition, TxnOutcome>,
     pub(super) first_offsets: FirstOffsets,
     pub(super) timed_out: Option<Box<TimedOut>>,
     pending: Option<Pending>,
@@ -77,6 +80,7 @@ impl Entry {
             metadata,
             timer_ms: None,
             is_completion_unwritten: false,
+            ended: BTreeMap::new(),
             first_offsets: FirstOffsets::default(),
             timed_out: None,
             pending: None,
@@ -314,8 +318,11 @@ impl Entry {
         replies: Vec<(ReplyToken, Outcome)>,
         step: &mut Step,
     ) {
-        let completion = std::mem::take(&mut self.is_completion_unwritten)
-            .then(|| step.record(&self.id, self.metadata.clone()));
+        let completion =
+            std::mem::take(&mut self.is_completion_unwritten).then(|| TransactionRecord {
+                ended: std::mem::take(&mut self.ended),
+                ..step.record(&self.id, self.metadata.clone())
+            });
         step.appends.push(Append {
             completion,
             transitions,

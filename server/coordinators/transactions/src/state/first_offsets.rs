@@ -4,7 +4,8 @@
 //! election, would add the new records to the earlier transaction, and the next marker would decide both. But a leader
 //! verifies each partition before the transaction's first write, and names its log end. A later leader that finds a
 //! transaction open asks again, and names its first offset. If that is lower, or nobody has verified the partition, the
-//! write is refused. The producer then aborts, which also ends the earlier transaction.
+//! write is refused. The producer then aborts, which also ends the earlier transaction. It comes to that only if the
+//! earlier one's [outcome](super::outcomes) is unknown.
 //!
 //! The offsets are only in memory. A coordinator knows none for the partitions that were added before it took over, and
 //! then refuses nothing. Nor does it if verification has been off at any time since the partition was added.

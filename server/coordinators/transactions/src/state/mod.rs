@@ -3,6 +3,7 @@
 mod effects;
 mod entry;
 mod first_offsets;
+mod outcomes;
 mod shard;
 mod transitions;
 

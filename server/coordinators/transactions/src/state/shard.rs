@@ -12,15 +12,17 @@ use highwater_coordinator::{
 use highwater_diagnosis::groups::TimedOutTransaction;
 use highwater_diagnosis::text::clip;
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
-use highwater_storage::TopicPartition;
+use highwater_storage::{LeaderEpoch, TopicPartition};
 use kafka_protocol::ResponseError;
 
 use super::effects::{Action, Append, Step};
 use super::entry::Entry;
 use super::first_offsets::{TxnPosition, VerificationSwitch};
+use super::outcomes::Outcomes;
 use super::transitions::{Outcome, Request, check_producer};
-use crate::markers::MARKER_BYTES;
+use crate::markers::{MARKER_BYTES, MarkerTarget};
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionalId};
+use crate::outcome::{TxnIdentity, TxnOutcome};
 use crate::records::TransactionRecord;
 
 /// The estimated memory of an entry, excluding the id string and the transaction's partitions.
@@ -35,6 +37,7 @@ pub(crate) struct TransactionShard {
     feature_level: Arc<AtomicI16>,
     pub(super) verification: VerificationSwitch,
     entries: BTreeMap<TransactionalId, Entry>,
+    outcomes: Outcomes,
     /// The ids whose last record was written by a newer release. They are not served: a new producer id would neither
     /// fence the old producer nor end its transaction.
     unreadable: BTreeSet<TransactionalId>,
@@ -58,6 +61,7 @@ impl TransactionShard {
             feature_level,
             verification,
             entries: BTreeMap::new(),
+            outcomes: Outcomes::default(),
             unreadable: BTreeSet::new(),
             timers: BTreeSet::new(),
             expire_at_ms: 0,
@@ -190,6 +194,78 @@ impl TransactionShard {
         })
     }
 
+    /// Notes which transactions the markers of `id` have ended, before they are reported as written.
+    pub(crate) fn on_ended(
+        &mut self,
+        id: &str,
+        producer_id: i64,
+        ended: BTreeMap<TopicPartition, TxnOutcome>,
+    ) {
+        self.outcomes.remember(producer_id, &ended);
+        if let Some(entry) = self.entries.get_mut(id) {
+            entry.ended.extend(ended);
+        }
+    }
+
+    pub(crate) fn marker_target(
+        &self,
+        partition: TopicPartition,
+        producer_id: i64,
+    ) -> MarkerTarget {
+        self.outcomes.target(partition, producer_id)
+    }
+
+    /// Repeats markers for partitions that may have new leaders.
+    pub(crate) fn on_leader_epochs(
+        &mut self,
+        epochs: &[(TopicPartition, LeaderEpoch)],
+        now: Now,
+    ) -> Effects<Self> {
+        for (partition, leader_epoch) in epochs {
+            self.outcomes.repeat_before(partition, *leader_epoch);
+        }
+        self.with_repeats(self.step(now))
+    }
+
+    /// Repeats the markers of those `open` transactions that have ended, and returns whether there are any.
+    pub(crate) fn repeat_lost_markers(
+        &mut self,
+        producer_id: i64,
+        open: &[(TopicPartition, TxnIdentity)],
+        now: Now,
+    ) -> (bool, Effects<Self>) {
+        let mut is_any_lost = false;
+        for (partition, identity) in open {
+            is_any_lost |= self
+                .outcomes
+                .repeat_for(partition.clone(), producer_id, *identity);
+        }
+        (is_any_lost, self.with_repeats(self.step(now)))
+    }
+
+    /// The result of [`Action::RepeatMarker`].
+    pub(crate) fn on_repeated(
+        &mut self,
+        partition: TopicPartition,
+        producer_id: i64,
+        now: Now,
+    ) -> Effects<Self> {
+        self.outcomes.on_repeated(partition, producer_id);
+        self.with_repeats(self.step(now))
+    }
+
+    /// The effects of `step`, and the repeats that may be sent now.
+    fn with_repeats(&mut self, mut step: Step) -> Effects<Self> {
+        while let Some((producer_id, target)) = self.outcomes.next_repeat() {
+            step.actions.push(Action::RepeatMarker {
+                producer_id,
+                coordinator_epoch: self.coordinator_epoch,
+                target,
+            });
+        }
+        effects(step)
+    }
+
     /// The result of [`Action::AllocateProducerId`].
     pub(crate) fn on_producer_id(
         &mut self,
@@ -256,6 +332,11 @@ impl TransactionShard {
             .filter_map(|entry| entry.expire(step))
             .collect();
         if !tombstones.is_empty() {
+            let expired = tombstones
+                .iter()
+                .filter_map(|record| self.metadata(&record.id));
+            let producer_ids = expired.map(|metadata| metadata.producer.id).collect();
+            self.outcomes.forget(&producer_ids);
             step.appends.push(Append {
                 completion: None,
                 transitions: tombstones,
@@ -290,7 +371,12 @@ impl StateMachine for TransactionShard {
         self.unreadable.remove(&record.id);
         if record.is_unreadable {
             self.unreadable.insert(record.id);
-        } else if record.metadata.is_some() {
+        } else if let Some(metadata) = &record.metadata {
+            // A completion that has replaced the producer id follows the markers of the previous one.
+            let producer_id = metadata
+                .previous_producer_id
+                .unwrap_or(metadata.producer.id);
+            self.outcomes.remember(producer_id, &record.ended);
             (self.entries).insert(record.id.clone(), Entry::new(record.id, record.metadata));
         }
     }
@@ -307,6 +393,7 @@ impl StateMachine for TransactionShard {
             // Reserve one marker per open transaction, because each may always have one in flight.
             count.copies += ID_COPIES * id.len() + open.map_or(0, |_| MARKER_BYTES);
         }
+        count.held += self.outcomes.bytes();
         count
     }
 
@@ -316,7 +403,8 @@ impl StateMachine for TransactionShard {
         for id in Vec::from_iter(self.entries.keys().cloned()) {
             self.update(&id, &mut step, Entry::on_committed);
         }
-        effects(step)
+        self.outcomes.repeat_all();
+        self.with_repeats(step)
     }
 
     fn next_deadline_ms(&self) -> Option<i64> {
@@ -361,6 +449,7 @@ impl StateMachine for TransactionShard {
             }
             if let Some(record) = append.completion {
                 self.update(&record.id, &mut step, |entry, step| {
+                    entry.ended = record.ended;
                     entry.on_completion_refused(step)
                 });
             }

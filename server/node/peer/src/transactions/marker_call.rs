@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use highwater_storage::TopicPartition;
-use highwater_transactions::{EPOCH_PER_TRANSACTION, TxnMarker};
+use highwater_transactions::{EPOCH_PER_TRANSACTION, MarkerResult, MarkerTarget, TxnMarker};
 use highwater_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic,
 };
@@ -12,28 +13,31 @@ use highwater_wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
+use super::marker_outcomes::{decode_ended, encode_earlier};
 use super::marker_stamp::Stamp;
 use crate::links::Call;
 
 #[derive(Clone, Debug)]
 pub(super) struct MarkerCall {
     pub(super) marker: TxnMarker,
-    pub(super) partition: TopicPartition,
+    pub(super) target: MarkerTarget,
+    /// Whether only the earlier outcomes count, so that the leader writes nothing unless it has lost a marker.
+    pub(super) is_repeat: bool,
     pub(super) stamp: Option<Stamp>,
 }
 
 impl MarkerCall {
     /// Whether a leader could take this marker for the end of the producer's next transaction if it arrived late. That
-    /// is so unless each transaction has its own epoch.
+    /// is so unless each transaction has its own epoch, or the marker is a repeat, which names its transaction.
     pub(super) fn may_end_next_transaction(&self) -> bool {
-        self.marker.transaction_version < EPOCH_PER_TRANSACTION
+        !self.is_repeat && self.marker.transaction_version < EPOCH_PER_TRANSACTION
     }
 }
 
 impl Call for MarkerCall {
     type Request = WriteTxnMarkersRequest;
     type Key = (i64, TopicPartition);
-    type Outcome = Result<(), ResponseError>;
+    type Outcome = MarkerResult;
 
     const VERSIONS: RangeInclusive<i16> = 1..=2;
     const NAME: &str = "a WriteTxnMarkers request";
@@ -43,28 +47,37 @@ impl Call for MarkerCall {
     }
 
     fn key(&self) -> Self::Key {
-        (self.marker.producer.id, self.partition.clone())
+        (self.marker.producer.id, self.target.partition.clone())
+    }
+
+    /// Repeats have a request of their own. They succeed at once, after which a leader gives up slow markers early.
+    fn scope(&self) -> Option<Arc<str>> {
+        self.is_repeat.then(|| "repeats".into())
     }
 
     fn request(calls: &[Self]) -> WriteTxnMarkersRequest {
-        let mut grouped: BTreeMap<TxnMarker, BTreeMap<_, Vec<i32>>> = BTreeMap::new();
+        let mut grouped: BTreeMap<TxnMarker, BTreeMap<_, Vec<_>>> = BTreeMap::new();
         for call in calls {
             let topics = grouped.entry(call.marker).or_default();
-            let topic = topics.entry((&*call.partition.topic, call.stamp));
-            topic.or_default().push(call.partition.partition);
+            let topic = topics.entry((&*call.target.partition.topic, call.stamp, call.is_repeat));
+            topic.or_default().push(&call.target);
         }
         let markers = grouped.into_iter().map(|(marker, topics)| {
-            let topics = topics.into_iter().map(|((name, stamp), indexes)| {
-                let mut topic = WritableTxnMarkerTopic {
-                    name: StrBytes::from_string(name.to_owned()),
-                    partition_indexes: indexes,
-                    stamp: None,
-                };
-                if let Some(stamp) = stamp {
-                    stamp.put_on(&mut topic);
-                }
-                topic
-            });
+            let topics = topics
+                .into_iter()
+                .map(|((name, stamp, is_repeat), targets)| {
+                    let indexes = targets.iter().map(|target| target.partition.partition);
+                    let mut topic = WritableTxnMarkerTopic {
+                        name: StrBytes::from_string(name.to_owned()),
+                        partition_indexes: indexes.filter(|_| !is_repeat).collect(),
+                        outcomes: Some(encode_earlier(&targets)),
+                        stamp: None,
+                    };
+                    if let Some(stamp) = stamp {
+                        stamp.put_on(&mut topic);
+                    }
+                    topic
+                });
             WritableTxnMarker {
                 producer_id: marker.producer.id,
                 producer_epoch: marker.producer.epoch,
@@ -80,7 +93,7 @@ impl Call for MarkerCall {
     }
 
     fn outcomes(calls: &[Self], response: &WriteTxnMarkersResponse) -> Vec<Self::Outcome> {
-        let mut codes = BTreeMap::new();
+        let mut entries = BTreeMap::new();
         for marker in &response.markers {
             for topic in &marker.topics {
                 for entry in &topic.partitions {
@@ -89,19 +102,22 @@ impl Call for MarkerCall {
                         topic.name.as_str(),
                         entry.partition_index,
                     );
-                    codes.insert(key, entry.error_code);
+                    entries.insert(key, entry);
                 }
             }
         }
-        let outcomes = calls.iter().map(
-            |Self {
-                 marker, partition, ..
-             }| {
-                let code = codes.get(&(marker.producer.id, &*partition.topic, partition.partition));
-                let code = code.ok_or(ResponseError::UnknownServerError)?;
-                ResponseError::try_from_code(*code).map_or(Ok(()), Err)
-            },
-        );
+        let outcomes = calls.iter().map(|call| {
+            let TopicPartition { topic, partition } = &call.target.partition;
+            match entries.get(&(call.marker.producer.id, &**topic, *partition)) {
+                Some(entry) => match ResponseError::try_from_code(entry.error_code) {
+                    Some(error) => Err(error),
+                    None => Ok(entry.ended.as_ref().and_then(decode_ended)),
+                },
+                // The leader does not know repeats.
+                None if call.is_repeat => Ok(None),
+                None => Err(ResponseError::UnknownServerError),
+            }
+        });
         outcomes.collect()
     }
 }
@@ -121,7 +137,11 @@ mod tests {
                 coordinator_epoch: 0,
                 transaction_version: id as i16,
             },
-            partition: TopicPartition::new("t", index),
+            target: MarkerTarget {
+                partition: TopicPartition::new("t", index),
+                earlier: Vec::new(),
+            },
+            is_repeat: false,
             stamp: None,
         })
     }
@@ -140,11 +160,25 @@ mod tests {
     }
 
     #[test]
+    fn a_repeat_asks_nothing_of_a_leader_that_does_not_know_repeats() {
+        let calls = calls().map(|call| MarkerCall {
+            is_repeat: true,
+            ..call
+        });
+        for marker in MarkerCall::request(&calls).markers {
+            assert!(marker.topics[0].partition_indexes.is_empty());
+        }
+        let response = WriteTxnMarkersResponse::default();
+        assert_eq!(MarkerCall::outcomes(&calls, &response), [Ok(None); 3]);
+    }
+
+    #[test]
     fn a_marker_that_the_response_leaves_out_is_not_written() {
         let partitions = [(1, 6), (0, 0)].map(|(partition_index, error_code)| {
             WritableTxnMarkerPartitionResult {
                 partition_index,
                 error_code,
+                ended: None,
             }
         });
         let topic = WritableTxnMarkerTopicResult {
@@ -158,7 +192,7 @@ mod tests {
         assert_eq!(
             MarkerCall::outcomes(&calls(), &WriteTxnMarkersResponse { markers }),
             [
-                Ok(()),
+                Ok(None),
                 Err(ResponseError::UnknownServerError),
                 Err(ResponseError::NotLeaderOrFollower)
             ]

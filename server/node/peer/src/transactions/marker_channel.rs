@@ -11,15 +11,17 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
 
-use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use futures_util::{FutureExt, TryFutureExt};
 use highwater_client::Backoff;
 use highwater_config::BrokerConfig;
 use highwater_host::random;
 use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
 use highwater_storage::{BrokerId, TopicPartition};
-use highwater_transactions::{Answer, MarkerSender, TxnMarker};
+use highwater_transactions::{
+    Answer, MarkerResult, MarkerSender, MarkerTarget, ProducerIdAndEpoch, TxnMarker,
+};
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
@@ -31,9 +33,8 @@ use crate::links::Links;
 /// Between two attempts, unless the metadata changes.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(500));
 
-type Written = Result<(), ResponseError>;
 /// A request to another broker. It gives `None` if it ends without a response.
-type Request<'a> = BoxFuture<'a, Option<Written>>;
+type Request<'a> = BoxFuture<'a, Option<MarkerResult>>;
 
 /// The markers that this broker's coordinator is sending, counted by partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -96,27 +97,70 @@ impl MarkerSender for MarkerChannel {
         &self,
         marker: TxnMarker,
         partitions: &[TopicPartition],
-    ) -> Vec<BoxFuture<'static, Written>> {
+    ) -> Vec<BoxFuture<'static, Result<(), ResponseError>>> {
+        let targets = partitions.iter().map(|partition| MarkerTarget {
+            partition: partition.clone(),
+            earlier: Vec::new(),
+        });
+        let sent = self.send_to(marker, &Vec::from_iter(targets)).into_iter();
+        sent.map(|written| written.map_ok(drop).boxed()).collect()
+    }
+
+    fn send_to(
+        &self,
+        marker: TxnMarker,
+        targets: &[MarkerTarget],
+    ) -> Vec<BoxFuture<'static, MarkerResult>> {
         let shared = &self.0;
-        let deliveries = partitions.iter().cloned().map(|partition| {
-            let is_local = shared.destination(&partition) == Destination::Leader(shared.own_id);
+        let deliveries = targets.iter().cloned().map(|target| {
+            let is_local =
+                shared.destination(&target.partition) == Destination::Leader(shared.own_id);
             let call = MarkerCall {
                 marker,
-                partition,
+                target,
+                is_repeat: false,
                 stamp: None,
             };
             match is_local.then(|| shared.write_here(&call)) {
-                Some(Answer::Ready(Ok(()))) => ready(Ok(())).boxed(),
+                Some(Answer::Ready(Ok(ended))) => ready(Ok(ended)).boxed(),
                 begun => Arc::clone(shared).deliver(call, begun).boxed(),
             }
         });
         deliveries.collect()
     }
+
+    fn repeat(
+        &self,
+        producer_id: i64,
+        coordinator_epoch: i32,
+        target: MarkerTarget,
+    ) -> BoxFuture<'static, MarkerResult> {
+        let marker = TxnMarker {
+            producer: ProducerIdAndEpoch {
+                id: producer_id,
+                ..ProducerIdAndEpoch::NONE
+            },
+            is_commit: false,
+            coordinator_epoch,
+            transaction_version: 0,
+        };
+        let call = MarkerCall {
+            marker,
+            target,
+            is_repeat: true,
+            stamp: None,
+        };
+        Arc::clone(&self.0).deliver(call, None).boxed()
+    }
 }
 
 impl Shared {
     /// `begun` is the first attempt, if that was made already.
-    async fn deliver(self: Arc<Self>, call: MarkerCall, begun: Option<Answer<Written>>) -> Written {
+    async fn deliver(
+        self: Arc<Self>,
+        call: MarkerCall,
+        begun: Option<Answer<MarkerResult>>,
+    ) -> MarkerResult {
         let _unfinished = Counted::new(&self.unfinished);
         let mut on_their_way = Vec::new();
         let written = self.write(&call, begun, &mut on_their_way).await;
@@ -130,9 +174,9 @@ impl Shared {
     async fn write<'a>(
         &'a self,
         call: &'a MarkerCall,
-        mut begun: Option<Answer<Written>>,
+        mut begun: Option<Answer<MarkerResult>>,
         on_their_way: &mut Vec<Request<'a>>,
-    ) -> Written {
+    ) -> MarkerResult {
         let mut failures = 0_u32;
         loop {
             let mut changes = self.metadata.published_offset();
@@ -140,14 +184,14 @@ impl Shared {
                 Some(begun) => begun.wait().await,
                 None => self.attempt(call, on_their_way).await,
             };
-            let Err(error) = written else { return Ok(()) };
+            let Err(error) = written else { return written };
             failures = failures.saturating_add(1);
             match reaction(error) {
-                Reaction::Skip => return Ok(()),
+                Reaction::Skip => return Ok(None),
                 Reaction::GiveUp => return Err(error),
                 Reaction::WarnAndRetry if failures.is_power_of_two() => {
                     tracing::warn!(
-                        topic_partition = %call.partition,
+                        topic_partition = %call.target.partition,
                         producer_id = call.marker.producer.id,
                         is_commit = call.marker.is_commit,
                         %error,
@@ -169,13 +213,15 @@ impl Shared {
         &'a self,
         call: &'a MarkerCall,
         on_their_way: &mut Vec<Request<'a>>,
-    ) -> Written {
+    ) -> MarkerResult {
         loop {
-            let destination = self.destination(&call.partition);
-            let moved =
-                (self.metadata).wait_for(|_| self.destination(&call.partition) != destination);
+            let destination = self.destination(&call.target.partition);
+            let moved = (self.metadata)
+                .wait_for(|_| self.destination(&call.target.partition) != destination);
             match destination {
-                Destination::Deleted => return Ok(()),
+                Destination::Deleted => return Ok(None),
+                // The next election causes another repeat.
+                Destination::NoLeader if call.is_repeat => return Ok(None),
                 Destination::NoLeader => {
                     let _without_leader = Counted::new(&self.without_leader);
                     moved.await;
@@ -200,17 +246,17 @@ impl Shared {
         }
     }
 
-    fn write_here(
-        &self,
-        MarkerCall {
-            marker, partition, ..
-        }: &MarkerCall,
-    ) -> Answer<Written> {
-        self.writer
-            .write(*marker, &partition.topic, partition.partition)
+    fn write_here(&self, call: &MarkerCall) -> Answer<MarkerResult> {
+        let MarkerTarget { partition, earlier } = &call.target;
+        let (topic, index) = (&partition.topic, partition.partition);
+        if call.is_repeat {
+            self.writer.repeat(call.marker, topic, index, earlier)
+        } else {
+            self.writer.write_after(call.marker, topic, index, earlier)
+        }
     }
 
-    async fn write_at(&self, leader: BrokerId, call: &MarkerCall) -> Option<Written> {
+    async fn write_at(&self, leader: BrokerId, call: &MarkerCall) -> Option<MarkerResult> {
         let (broker, call) = self.stamped(leader, call)?;
         let written = self.links.call(&broker, call).await;
         if written.is_none() {
@@ -225,7 +271,10 @@ impl Shared {
         call: &MarkerCall,
     ) -> Option<(Arc<BrokerRegistration>, MarkerCall)> {
         let image = self.writer.replicas.image();
-        let state = image.partition(&call.partition.topic, call.partition.partition)?;
+        let state = image.partition(
+            &call.target.partition.topic,
+            call.target.partition.partition,
+        )?;
         let stamp = Stamp {
             sender: self.sender,
             round: self.round.load(Relaxed),

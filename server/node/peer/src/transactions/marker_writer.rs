@@ -1,5 +1,6 @@
 //! Appending markers to the partitions that this broker leads.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use highwater_error_code::ErrorCode;
@@ -13,12 +14,15 @@ use highwater_replication::runtime::partition::{Partition, RoleView};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
-use highwater_storage::{AppendError, AppendOrigin, TxnCheck};
-use highwater_transactions::{Answer, TxnMarker};
+use highwater_storage::{AppendError, AppendOrigin, TopicPartition, TxnCheck};
+use highwater_transactions::{Answer, MarkerResult, ProducerIdAndEpoch, TxnMarker, TxnOutcome};
 use highwater_wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 use kafka_protocol::ResponseError;
+use parking_lot::Mutex;
 
+use super::marker_outcomes::decode_earlier;
 use super::marker_stamp::{Rounds, Stamp};
+use super::open_transaction::OpenTransaction;
 
 /// Writes the markers of this broker's coordinator, of other brokers and of administrators.
 #[derive(Clone)]
@@ -26,6 +30,8 @@ pub struct MarkerWriter {
     pub(super) replicas: Arc<ReplicaManager>,
     groups: Arc<GroupCoordinator>,
     rounds: Arc<Rounds>,
+    /// The partitions and producer ids for which a lost marker is being appended.
+    restoring: Arc<Mutex<BTreeSet<(TopicPartition, i64)>>>,
 }
 
 impl MarkerWriter {
@@ -35,29 +41,55 @@ impl MarkerWriter {
             replicas,
             groups,
             rounds: Arc::default(),
+            restoring: Arc::default(),
         }
     }
 
-    /// As [`write`](Self::write), for a partition of a WriteTxnMarkers request, which its sender may have given up.
+    /// As [`write`](Self::write), for each partition of a topic of a WriteTxnMarkers request.
     #[doc(hidden)]
     pub fn write_requested(
         &self,
         marker: TxnMarker,
         topic: &WritableTxnMarkerTopic,
-        index: i32,
-    ) -> Answer<Result<(), ResponseError>> {
-        if let Some(stamp) = Stamp::of(topic)
-            && let Ok(partition) = self.replicas.partition(&topic.name, index)
-        {
-            let is_outdated = match partition.view().role {
-                RoleView::Leader { led_since, .. } => self.rounds.is_outdated(stamp, led_since),
-                _ => true,
-            };
-            if is_outdated {
+    ) -> Vec<(i32, Answer<MarkerResult>)> {
+        let mut earlier = decode_earlier(topic);
+        if topic.partition_indexes.is_empty() {
+            let repeats = earlier
+                .iter()
+                .map(|(&index, earlier)| (index, self.repeat(marker, &topic.name, index, earlier)));
+            return repeats.collect();
+        }
+        let wants_outcomes = topic.outcomes.is_some();
+        let mut write = |index| {
+            if marker.producer.id < 0 || marker.producer.epoch < 0 {
+                return Answer::Ready(Err(ResponseError::InvalidRequest));
+            }
+            if self.may_be_given_up(topic, index) {
                 return Answer::Ready(Err(ResponseError::NotLeaderOrFollower));
             }
+            let earlier = earlier.remove(&index).unwrap_or_default();
+            let written = self.write_after(marker, &topic.name, index, &earlier);
+            written.map(move |ended| ended.map(|ended| ended.filter(|_| wants_outcomes)))
+        };
+        Vec::from_iter(
+            topic
+                .partition_indexes
+                .iter()
+                .map(|&index| (index, write(index))),
+        )
+    }
+
+    fn may_be_given_up(&self, topic: &WritableTxnMarkerTopic, index: i32) -> bool {
+        let (Some(stamp), Ok(partition)) = (
+            Stamp::of(topic),
+            self.replicas.partition(&topic.name, index),
+        ) else {
+            return false;
+        };
+        match partition.view().role {
+            RoleView::Leader { led_since, .. } => self.rounds.is_outdated(stamp, led_since),
+            _ => true,
         }
-        self.write(marker, &topic.name, index)
     }
 
     /// Appends a marker now, and answers when it is committed.
@@ -67,27 +99,135 @@ impl MarkerWriter {
         topic: &str,
         index: i32,
     ) -> Answer<Result<(), ResponseError>> {
+        self.write_after(marker, topic, index, &[])
+            .map(|ended| ended.map(drop))
+    }
+
+    /// As [`write`](Self::write), but if one of the `earlier` transactions is open, the marker has that one's outcome.
+    /// Its own transaction has no records here then, since the leader refuses them while an earlier one is open.
+    pub(super) fn write_after(
+        &self,
+        marker: TxnMarker,
+        topic: &str,
+        index: i32,
+        earlier: &[TxnOutcome],
+    ) -> Answer<MarkerResult> {
         // As in Kafka, also for a partition that is offline or on another broker.
         let Ok(partition) = self.replicas.partition(topic, index) else {
             return Answer::Ready(Err(ResponseError::UnknownTopicOrPartition));
         };
-        let is_commit = marker.is_commit && !has_earlier_transaction(&partition, marker);
-        if is_commit != marker.is_commit {
+        let open = OpenTransaction::of(&partition, marker.producer.id);
+        if let Some(outcome) = open.and_then(|open| lost_outcome(&partition, open, earlier)) {
+            return self.restore(&partition, marker, outcome);
+        }
+        // In version 2 of the protocol, a marker has the epoch after that of its transaction.
+        let is_earlier =
+            open.is_some_and(|open| open.producer_epoch.saturating_add(1) < marker.producer.epoch);
+        if is_earlier && partition.check_leader(None).is_ok() {
             tracing::warn!(
                 topic_partition = %partition.topic_partition(), producer_id = marker.producer.id,
-                producer_epoch = marker.producer.epoch,
-                "writing an abort marker in place of a commit marker: the transaction that is open in this partition \
-                 is an earlier one, whose own marker was lost"
+                first_offset = open.map(|open| open.first_offset),
+                "aborting an earlier transaction: its marker was lost, and the coordinator does not know its outcome"
             );
         }
-        let marker = TxnMarker {
+        let is_commit = marker.is_commit && !is_earlier;
+        let identity = open.and_then(|open| open.identity);
+        let ended = identity.map(|identity| TxnOutcome {
+            identity,
             is_commit,
-            ..marker
+        });
+        let written = self.write_in(
+            &partition,
+            TxnMarker {
+                is_commit,
+                ..marker
+            },
+        );
+        written.map(move |written| written.map(|()| ended))
+    }
+
+    /// Appends a marker only if one of the `earlier` transactions is open. Of `marker`, only the producer id and the
+    /// coordinator epoch count.
+    pub(super) fn repeat(
+        &self,
+        marker: TxnMarker,
+        topic: &str,
+        index: i32,
+        earlier: &[TxnOutcome],
+    ) -> Answer<MarkerResult> {
+        let partition = self.replicas.partition(topic, index).ok();
+        let Some(partition) = partition.filter(|partition| partition.check_leader(None).is_ok())
+        else {
+            return Answer::Ready(Err(ResponseError::NotLeaderOrFollower));
         };
+        if let Some(open) = OpenTransaction::of(&partition, marker.producer.id)
+            && let Some(outcome) = lost_outcome(&partition, open, earlier)
+        {
+            // In the transaction's own epoch, which fences no later one.
+            let marker = TxnMarker {
+                producer: ProducerIdAndEpoch {
+                    epoch: open.producer_epoch,
+                    ..marker.producer
+                },
+                transaction_version: 0,
+                ..marker
+            };
+            return self.restore(&partition, marker, outcome);
+        }
+        Answer::Ready(Ok(None))
+    }
+
+    /// Appends `marker` with the `outcome` of a lost one. Of two threads that try at once, one gets an error that is
+    /// retried: its marker could end the producer's next transaction.
+    fn restore(
+        &self,
+        partition: &Arc<Partition>,
+        marker: TxnMarker,
+        outcome: TxnOutcome,
+    ) -> Answer<MarkerResult> {
+        let key = (partition.topic_partition().clone(), marker.producer.id);
+        if !self.restoring.lock().insert(key.clone()) {
+            return Answer::Ready(Err(ResponseError::RequestTimedOut));
+        }
+        let TxnOutcome {
+            identity,
+            is_commit,
+        } = outcome;
+        let open = OpenTransaction::of(partition, marker.producer.id);
+        let written = if open.is_some_and(|open| open.identity == Some(identity)) {
+            self.write_in(
+                partition,
+                TxnMarker {
+                    is_commit,
+                    ..marker
+                },
+            )
+        } else {
+            Answer::Ready(Err(ResponseError::RequestTimedOut))
+        };
+        self.restoring.lock().remove(&key);
+        let (topic_partition, producer_id) = key;
+        written.map(move |written| {
+            written?;
+            tracing::warn!(
+                %topic_partition, producer_id, first_offset = identity.first_offset, is_commit,
+                "a transaction marker was lost, and is written again with the outcome that the coordinator knows"
+            );
+            Ok(Some(outcome))
+        })
+    }
+
+    fn write_in(
+        &self,
+        partition: &Arc<Partition>,
+        marker: TxnMarker,
+    ) -> Answer<Result<(), ResponseError>> {
+        let name = partition.topic_partition();
+        let (topic, index) = (&*name.topic, name.partition);
         if topic == GROUP_METADATA_TOPIC {
             return self.write_for_groups(marker, index);
         }
-        match append(&partition, marker) {
+        match append(partition, marker) {
             Ok(None) => Answer::Ready(Ok(())),
             Ok(Some(commit)) => Answer::Parked(Box::pin(async move {
                 commit.committed().await.map_err(|error| error.error_code())
@@ -118,12 +258,19 @@ impl MarkerWriter {
     }
 }
 
-/// Whether the transaction that the producer has open in `partition` is from before the one that `marker` ends, and so
-/// has lost its own marker. The later one has no records there, since the leader refuses them while the earlier is open.
-fn has_earlier_transaction(partition: &Partition, marker: TxnMarker) -> bool {
-    let open = partition.log().open_transaction(marker.producer.id);
-    // In version 2 of the protocol, a marker has the epoch after that of its transaction.
-    open.is_some_and(|(epoch, _)| epoch.saturating_add(1) < marker.producer.epoch)
+/// The outcome of the `open` transaction, if it is one of the `earlier` ones and so has lost its marker.
+fn lost_outcome(
+    partition: &Partition,
+    open: OpenTransaction,
+    earlier: &[TxnOutcome],
+) -> Option<TxnOutcome> {
+    let identity = open
+        .identity
+        .filter(|_| open.is_inherited(partition.leader_epoch()))?;
+    earlier
+        .iter()
+        .copied()
+        .find(|outcome| outcome.identity == identity)
 }
 
 fn append(

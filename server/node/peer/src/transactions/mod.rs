@@ -3,14 +3,18 @@
 
 mod marker_call;
 mod marker_channel;
+mod marker_outcomes;
 mod marker_stamp;
 mod marker_writer;
+mod open_transaction;
 mod positions;
 mod verification_call;
 mod verifier;
 
 pub use marker_channel::{MarkerChannel, MarkerMetrics};
+#[doc(hidden)]
+pub use marker_outcomes::encode_ended;
 pub use marker_writer::MarkerWriter;
 #[doc(hidden)]
-pub use positions::positions_of;
+pub use positions::{inherited_of, positions_of};
 pub use verifier::{TxnVerifier, TxnWrite, VerificationMetrics};

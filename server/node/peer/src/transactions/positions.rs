@@ -1,11 +1,14 @@
-//! The tagged field in which a leader's AddPartitionsToTxn request has the [`TxnPosition`] of each partition of a topic.
-//! Other coordinators pass over it.
+//! The tagged fields in which a topic of a leader's AddPartitionsToTxn request has the [`TxnPosition`] of each partition,
+//! and the open transactions that the leader has inherited. Other coordinators pass over them.
 
 use bytes::{Buf, BufMut};
-use highwater_transactions::TxnPosition;
+use highwater_replication::primitives::Reader;
+use highwater_storage::TopicPartition;
+use highwater_transactions::{TxnIdentity, TxnPosition};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 
 const POSITIONS_TAG: i32 = 0x4857;
+const INHERITED_TAG: i32 = 0x4858;
 
 /// Adds a position for each of the partitions of `topic`, in their order.
 pub(super) fn with_positions(
@@ -37,4 +40,35 @@ pub fn positions_of(topic: &AddPartitionsToTxnTopic) -> impl Iterator<Item = Txn
             (Ok(1), Ok(offset)) => TxnPosition::OpenSince(offset),
             _ => TxnPosition::UNKNOWN,
         })
+}
+
+/// Adds those of the `inherited` transactions that are in `topic`.
+pub(super) fn with_inherited(
+    topic: AddPartitionsToTxnTopic,
+    inherited: &[(TopicPartition, TxnIdentity)],
+) -> AddPartitionsToTxnTopic {
+    let mut field = Vec::new();
+    for (partition, identity) in inherited {
+        if *partition.topic == *topic.name.as_str() {
+            field.put_i32(partition.partition);
+            identity.write(&mut field);
+        }
+    }
+    if field.is_empty() {
+        return topic;
+    }
+    topic.with_unknown_tagged_field(INHERITED_TAG, field.into())
+}
+
+/// The transactions that the leader has inherited in `topic`, at most one for each of its partitions.
+#[doc(hidden)]
+pub fn inherited_of(
+    topic: &AddPartitionsToTxnTopic,
+) -> impl Iterator<Item = (TopicPartition, TxnIdentity)> {
+    let field = topic.unknown_tagged_fields.get(&INHERITED_TAG);
+    let mut reader = Reader::new(field.map_or(&[][..], |field| &field[..]));
+    topic.partitions.iter().map_while(move |_| {
+        let partition = TopicPartition::new(topic.name.as_str(), reader.int32().ok()?);
+        Some((partition, TxnIdentity::read(&mut reader).ok()?))
+    })
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use highwater_storage::TopicPartition;
-use highwater_transactions::{ProducerIdAndEpoch, TxnPosition};
+use highwater_transactions::{ProducerIdAndEpoch, TxnIdentity, TxnPosition};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -12,7 +12,7 @@ use kafka_protocol::messages::add_partitions_to_txn_request::{
 use kafka_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::positions::with_positions;
+use super::positions::{with_inherited, with_positions};
 use crate::links::Call;
 
 /// What the coordinator says about each partition, or about all of them.
@@ -23,6 +23,7 @@ pub(super) struct VerificationCall {
     pub(super) producer: ProducerIdAndEpoch,
     pub(super) verify_only: bool,
     pub(super) partitions: Vec<(TopicPartition, TxnPosition)>,
+    pub(super) inherited: Vec<(TopicPartition, TxnIdentity)>,
 }
 
 impl VerificationCall {
@@ -38,6 +39,7 @@ impl VerificationCall {
             let topic = AddPartitionsToTxnTopic::default()
                 .with_name(StrBytes::from_string(name.to_owned()).into())
                 .with_partitions(indexes);
+            let topic = with_inherited(topic, &self.inherited);
             if self.verify_only {
                 with_positions(topic, &positions)
             } else {
@@ -114,6 +116,7 @@ mod tests {
             transactional_id: text(id),
             producer: ProducerIdAndEpoch { id: 1, epoch: 0 },
             verify_only: true,
+            inherited: Vec::new(),
             partitions: [0, 1]
                 .map(|index| (TopicPartition::new("t", index), TxnPosition::UNKNOWN))
                 .into(),

@@ -12,22 +12,29 @@ use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::Partition;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::record_batch::NO_SEQUENCE;
-use highwater_storage::{BrokerId, LeaderEpoch, TopicPartition, TxnCheck};
+use highwater_storage::{BrokerId, TopicPartition, TxnCheck};
 use highwater_transactions::{
-    EPOCH_PER_TRANSACTION, ProducerIdAndEpoch, TransactionCoordinator, TxnPosition, coordinator_of,
+    EPOCH_PER_TRANSACTION, ProducerIdAndEpoch, TransactionCoordinator, TxnIdentity, TxnPosition,
+    coordinator_of,
 };
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 use parking_lot::Mutex;
 
+use super::open_transaction::OpenTransaction;
 use super::verification_call::{Verdicts, VerificationCall};
 use crate::links::Links;
 
 /// How long the coordinator may take. The producer's connection stands still meanwhile.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A partition about which the coordinator is asked.
-type Asked = (TopicPartition, TxnPosition);
+/// What the coordinator is asked about.
+#[derive(Default)]
+struct Question {
+    partitions: Vec<(TopicPartition, TxnPosition)>,
+    /// The producer's open transactions in them that may have lost their markers.
+    inherited: Vec<(TopicPartition, TxnIdentity)>,
+}
 
 /// Who writes in a transaction.
 #[derive(Clone, Copy, Debug)]
@@ -100,33 +107,45 @@ impl TxnVerifier {
             return vec![Ok(TxnCheck::None); batches.len()];
         }
         let mut checks = Vec::with_capacity(batches.len());
-        let (mut places, mut unconfirmed) = (Vec::new(), Vec::new());
+        let (mut places, mut question) = (Vec::new(), Question::default());
         for (place, (partition, sequence)) in batches.iter().enumerate() {
             let leader_epoch = partition.leader_epoch();
             let end_offset = partition.log().log_end_offset();
+            // Before the guard is taken, which a marker that is written again would invalidate.
+            let inherited = OpenTransaction::of(partition, write.producer.id)
+                .filter(|open| open.is_inherited(leader_epoch));
             let check = take_guard(write, partition, *sequence).map_err(|error| error.error_code());
             let position = match check {
                 Ok(TxnCheck::Verified { .. }) => Some(TxnPosition::BeginsFrom(end_offset)),
                 Ok(TxnCheck::Open) if !write.adds_partitions => {
-                    inherited_transaction(partition, write.producer.id, leader_epoch)
+                    inherited.map(|open| TxnPosition::OpenSince(open.first_offset))
                 }
                 _ => None,
             };
             if let Some(position) = position {
-                places.push((place, leader_epoch));
-                unconfirmed.push((partition.topic_partition().clone(), position));
+                places.push((place, leader_epoch, inherited));
+                let name = partition.topic_partition();
+                question.partitions.push((name.clone(), position));
+                if let Some(identity) = inherited.and_then(|open| open.identity) {
+                    question.inherited.push((name.clone(), identity));
+                }
             }
             checks.push(check.map(|check| if is_enabled { check } else { TxnCheck::None }));
         }
-        if unconfirmed.is_empty() {
+        if places.is_empty() {
             return checks;
         }
         let started = clock::now();
-        let verdicts = self.ask_until_settled(write, &unconfirmed).await;
+        let verdicts = self.ask_until_settled(write, &question).await;
+        for ((place, _, inherited), verdict) in places.iter().zip(&verdicts) {
+            if let Some(open) = inherited {
+                warn_if_outcome_is_unknown(&batches[*place].0, write, *open, *verdict);
+            }
+        }
         let mut metrics = self.metrics.lock();
         metrics.count += 1;
         metrics.total_time += clock::now() - started;
-        for ((place, leader_epoch), verdict) in places.into_iter().zip(verdicts) {
+        for ((place, leader_epoch, _), verdict) in places.into_iter().zip(verdicts) {
             if let Err(error) = verdict {
                 metrics.failures += 1;
                 checks[place] = Err(writer_error(error));
@@ -166,15 +185,15 @@ impl TxnVerifier {
     async fn ask_until_settled(
         &self,
         write: TxnWrite<'_>,
-        partitions: &[Asked],
+        question: &Question,
     ) -> Vec<Result<(), ResponseError>> {
         let millis = |ms: i32| Duration::from_millis(ms.unsigned_abs().into());
         let started = clock::now();
         loop {
-            let verdicts = tokio::time::timeout(TIMEOUT, self.ask(write, partitions))
+            let verdicts = tokio::time::timeout(TIMEOUT, self.ask(write, question))
                 .await
                 .unwrap_or(Err(ResponseError::NetworkException))
-                .unwrap_or_else(|error| vec![Err(error); partitions.len()]);
+                .unwrap_or_else(|error| vec![Err(error); question.partitions.len()]);
             let is_busy = verdicts.contains(&Err(ResponseError::ConcurrentTransactions));
             if !(write.adds_partitions && is_busy) {
                 return verdicts;
@@ -187,20 +206,21 @@ impl TxnVerifier {
         }
     }
 
-    async fn ask(&self, write: TxnWrite<'_>, partitions: &[Asked]) -> Verdicts {
+    async fn ask(&self, write: TxnWrite<'_>, question: &Question) -> Verdicts {
         let id = write.transactional_id;
         loop {
             let image = self.metadata.image();
             let broker = coordinator_of(&image, id).and_then(|broker| image.broker(broker));
             let broker = broker.ok_or(ResponseError::CoordinatorNotAvailable)?;
             if broker.id == self.own_id {
-                return self.ask_here(write, partitions).await;
+                return self.ask_here(write, question).await;
             }
             let call = VerificationCall {
                 transactional_id: StrBytes::from_string(id.to_owned()),
                 producer: write.producer,
                 verify_only: !write.adds_partitions,
-                partitions: partitions.to_vec(),
+                partitions: question.partitions.clone(),
+                inherited: question.inherited.clone(),
             };
             tokio::select! {
                 biased;
@@ -212,8 +232,14 @@ impl TxnVerifier {
         }
     }
 
-    async fn ask_here(&self, write: TxnWrite<'_>, partitions: &[Asked]) -> Verdicts {
+    async fn ask_here(&self, write: TxnWrite<'_>, question: &Question) -> Verdicts {
         let (id, producer) = (write.transactional_id, write.producer);
+        let Question {
+            partitions,
+            inherited,
+        } = question;
+        self.coordinator
+            .check_inherited(id, producer.id, inherited)?;
         if !write.adds_partitions {
             return self.coordinator.verify_positions(id, producer, partitions);
         }
@@ -239,17 +265,25 @@ fn take_guard(
     }))
 }
 
-/// The position of the producer's open transaction, unless that has a batch of this `leader_epoch`. It may be an earlier
-/// transaction than the ongoing one, whose marker was lost in an election or a power cut.
-fn inherited_transaction(
+/// Warns if the coordinator's `verdict` shows that the `inherited` transaction is not the one of this `write`.
+fn warn_if_outcome_is_unknown(
     partition: &Partition,
-    producer_id: i64,
-    leader_epoch: LeaderEpoch,
-) -> Option<TxnPosition> {
-    let log = partition.log();
-    let (_, offsets) = log.open_transaction(producer_id)?;
-    let is_inherited = log.epoch_for_offset(*offsets.end()) != Some(leader_epoch);
-    is_inherited.then_some(TxnPosition::OpenSince(*offsets.start()))
+    write: TxnWrite<'_>,
+    inherited: OpenTransaction,
+    verdict: Result<(), ResponseError>,
+) {
+    let is_another = match verdict {
+        Ok(()) => inherited.producer_epoch < write.producer.epoch,
+        Err(error) => error == ResponseError::TransactionAbortable,
+    };
+    if is_another && OpenTransaction::of(partition, write.producer.id) == Some(inherited) {
+        tracing::warn!(
+            topic_partition = %partition.topic_partition(), transactional_id = write.transactional_id,
+            first_offset = inherited.first_offset,
+            "aborting an earlier transaction: its marker was lost, and the coordinator does not know its outcome. The \
+             producer's write fails, and its abort ends both transactions"
+        );
+    }
 }
 
 /// Replaces the coordinator's errors that a writer does not expect.

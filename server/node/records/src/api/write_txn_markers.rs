@@ -8,8 +8,8 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use highwater_host::clock;
 use highwater_network::RequestContext;
-use highwater_transactions::{Answer, ProducerIdAndEpoch, TxnMarker};
-use highwater_wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
+use highwater_peer::transactions::encode_ended;
+use highwater_transactions::{Answer, MarkerResult, ProducerIdAndEpoch, TxnMarker};
 use highwater_wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
@@ -27,7 +27,6 @@ const TIMEOUT: Duration = Duration::from_secs(25);
 /// sent again, so that a stuck partition does not hold up other transactions.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(1);
 
-type Written = Result<(), ResponseError>;
 /// A producer id, a topic and a partition.
 type Target = (i64, StrBytes, i32);
 
@@ -51,10 +50,10 @@ pub fn handle(
             transaction_version: entry.transaction_version.into(),
         };
         for topic in entry.topics {
-            for &index in &topic.partition_indexes {
+            for (index, answer) in part.marker_writer.write_requested(marker, &topic) {
                 let position = targets.len();
                 targets.push((entry.producer_id, topic.name.clone(), index));
-                results.push(match write(part, marker, &topic, index) {
+                results.push(match answer {
                     Answer::Ready(written) => written,
                     Answer::Parked(commit) => {
                         commits.push(commit.map(move |written| (position, written)));
@@ -76,25 +75,11 @@ pub fn handle(
     }))
 }
 
-/// Appends `marker` to the partition `index` of `topic`, after checking its producer id and epoch. The result is ready,
-/// or arrives when the marker is committed.
-fn write(
-    part: &RecordsPart,
-    marker: TxnMarker,
-    topic: &WritableTxnMarkerTopic,
-    index: i32,
-) -> Answer<Written> {
-    if marker.producer.id < 0 || marker.producer.epoch < 0 {
-        return Answer::Ready(Err(ResponseError::InvalidRequest));
-    }
-    part.marker_writer.write_requested(marker, topic, index)
-}
-
 /// Waits for `commits`, and stores each outcome at its position in `results`. Gives up at `deadline`, or
 /// [`STRAGGLER_TIMEOUT`] after the first result.
 async fn settle(
-    mut commits: FuturesUnordered<impl Future<Output = (usize, Written)>>,
-    results: &mut [Written],
+    mut commits: FuturesUnordered<impl Future<Output = (usize, MarkerResult)>>,
+    results: &mut [MarkerResult],
     mut deadline: Instant,
 ) {
     let mut has_result = results.iter().any(Result::is_ok);
@@ -128,7 +113,7 @@ pub fn refused(
 }
 
 /// Counts the errors in `results`, and encodes the response that pairs them with `targets`.
-fn encode(ctx: &RequestContext, targets: Vec<Target>, results: Vec<Written>) -> ResponseBody {
+fn encode(ctx: &RequestContext, targets: Vec<Target>, results: Vec<MarkerResult>) -> ResponseBody {
     for error in results.iter().filter_map(|written| written.err()) {
         ctx.count_quietly(error);
     }
@@ -136,13 +121,14 @@ fn encode(ctx: &RequestContext, targets: Vec<Target>, results: Vec<Written>) -> 
 }
 
 /// Pairs `targets` with `results`, grouped into one entry for each producer id, as Kafka's clients expect.
-fn response(targets: Vec<Target>, results: Vec<Written>) -> WriteTxnMarkersResponse {
+fn response(targets: Vec<Target>, results: Vec<MarkerResult>) -> WriteTxnMarkersResponse {
     debug_assert_eq!(targets.len(), results.len(), "every marker has one result");
     let mut grouped: BTreeMap<i64, BTreeMap<StrBytes, Vec<_>>> = BTreeMap::new();
     for ((producer_id, topic, index), written) in targets.into_iter().zip(results) {
         let result = WritableTxnMarkerPartitionResult {
             partition_index: index,
             error_code: written.err().map_or(0, |error| error.code()),
+            ended: written.ok().flatten().map(encode_ended),
         };
         let topics = grouped.entry(producer_id).or_default();
         topics.entry(topic).or_default().push(result);
@@ -169,12 +155,12 @@ mod tests {
     async fn a_slow_marker_is_given_up_only_for_the_sake_of_others() {
         let (late, slow) = (Err(ResponseError::RequestTimedOut), 5 * STRAGGLER_TIMEOUT);
         for (delays, expected) in [
-            ([Duration::ZERO, slow], [Ok(()), late]),
-            ([slow, slow + STRAGGLER_TIMEOUT / 2], [Ok(()), Ok(())]),
+            ([Duration::ZERO, slow], [Ok(None), late]),
+            ([slow, slow + STRAGGLER_TIMEOUT / 2], [Ok(None), Ok(None)]),
             ([2 * TIMEOUT; 2], [late, late]),
         ] {
             let commits = (delays.into_iter().enumerate()).map(|(position, delay)| {
-                tokio::time::sleep(delay).map(move |()| (position, Ok(())))
+                tokio::time::sleep(delay).map(move |()| (position, Ok(None)))
             });
             let mut results = [late; 2];
             settle(commits.collect(), &mut results, Instant::now() + TIMEOUT).await;

@@ -36,7 +36,8 @@ COMPLETE = {"OffsetCommitResponse", "OffsetFetchResponse"}
 # Highwater's own tagged fields, by `Struct` or `Parent.Struct`.
 # Their tags are far from Apache Kafka's, which count from 0.
 OWN_FIELDS = {
-    "WritableTxnMarkerTopic": {"Stamp": 0x4857},
+    "WritableTxnMarkerTopic": {"Stamp": 0x4857, "Outcomes": 0x4858},
+    "WritableTxnMarkerPartitionResult": {"Ended": 0x4857},
     "BrokerHeartbeatRequest": {"LogEnds": 0x4858, "Intact": 0x4859},
     "ReadStateSummaryData.PartitionData": {"LogEpochs": 0x4857},
 }

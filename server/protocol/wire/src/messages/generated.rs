@@ -171,6 +171,7 @@ pub mod write_txn_markers_request {
             partition_indexes: Vec<i32>;
         } [
             18519 => stamp: Option<Opaque>;
+            18520 => outcomes: Option<Opaque>;
         ]
     }
 }
@@ -194,7 +195,9 @@ pub mod write_txn_markers_response {
         WritableTxnMarkerPartitionResult {
             partition_index: i32;
             error_code: i16;
-        }
+        } [
+            18519 => ended: Option<Opaque>;
+        ]
     }
 }
 pub use write_txn_markers_response::WriteTxnMarkersResponse;

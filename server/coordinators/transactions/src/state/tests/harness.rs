@@ -154,6 +154,7 @@ impl Harness {
         for action in effects.actions {
             match action {
                 Action::AllocateProducerId { id } => self.allocations.push(id),
+                Action::RepeatMarker { .. } => panic!("no marker has told an outcome"),
                 Action::SendMarkers {
                     id,
                     marker,

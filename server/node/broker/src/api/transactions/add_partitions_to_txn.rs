@@ -2,7 +2,7 @@
 
 use highwater_authorizer::Resource;
 use highwater_network::RequestContext;
-use highwater_peer::transactions::positions_of;
+use highwater_peer::transactions::{inherited_of, positions_of};
 use highwater_replication::cluster::topic_name::is_internal;
 use highwater_storage::TopicPartition;
 use highwater_transactions::{Answer, EPOCH_PER_TRANSACTION, ProducerIdAndEpoch};
@@ -115,6 +115,14 @@ fn add(
         id: transaction.producer_id.0,
         epoch: transaction.producer_epoch,
     };
+    let inherited = Vec::from_iter(transaction.topics.iter().flat_map(inherited_of));
+    if !is_from_client
+        && let Err(error) = part
+            .transactions
+            .check_inherited(id, producer.id, &inherited)
+    {
+        return Answer::Ready(vec![Err(error); count]);
+    }
     if transaction.verify_only {
         let positions = transaction.topics.iter().flat_map(positions_of);
         let asked = Vec::from_iter(partitions.into_iter().zip(positions));

@@ -1,0 +1,49 @@
+//! The tagged fields in which WriteTxnMarkers carries [outcomes](TxnOutcome).
+//!
+//! A topic of the request has those of the producer's earlier transactions, by partition. If it has that field, each
+//! partition of the response has the outcome of the transaction that the marker has ended.
+//!
+//! A topic without partition indexes only repeats the earlier outcomes. Other brokers find nothing to write in it.
+
+use std::collections::BTreeMap;
+
+use highwater_replication::primitives::Reader;
+use highwater_transactions::{MarkerTarget, TxnOutcome};
+use highwater_wire::messages::Opaque;
+use highwater_wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
+
+pub(super) fn encode_earlier(targets: &[&MarkerTarget]) -> Opaque {
+    let mut field = Vec::new();
+    for target in targets {
+        for outcome in &target.earlier {
+            field.extend(target.partition.partition.to_be_bytes());
+            outcome.write(&mut field);
+        }
+    }
+    Opaque(field.into())
+}
+
+pub(super) fn decode_earlier(topic: &WritableTxnMarkerTopic) -> BTreeMap<i32, Vec<TxnOutcome>> {
+    let mut reader = Reader::new(
+        topic
+            .outcomes
+            .as_ref()
+            .map_or(&[][..], |field| &field.0[..]),
+    );
+    let mut earlier = BTreeMap::<_, Vec<_>>::new();
+    while let (Ok(index), Ok(outcome)) = (reader.int32(), TxnOutcome::read(&mut reader)) {
+        earlier.entry(index).or_default().push(outcome);
+    }
+    earlier
+}
+
+#[doc(hidden)]
+pub fn encode_ended(outcome: TxnOutcome) -> Opaque {
+    let mut field = Vec::new();
+    outcome.write(&mut field);
+    Opaque(field.into())
+}
+
+pub(super) fn decode_ended(field: &Opaque) -> Option<TxnOutcome> {
+    TxnOutcome::read(&mut Reader::new(&field.0)).ok()
+}

@@ -2,7 +2,7 @@
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
 use compat_tests::process::eventually;
-use compat_tests::raw::{code, topic_name};
+use compat_tests::raw::{Connection, code, topic_name};
 use kafka_protocol::messages::DeleteRecordsRequest;
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
@@ -26,6 +26,45 @@ fn fail_over(cluster: &mut Cluster, from: i32, to: i32) -> i64 {
     offset_at(&mut connection, TOPIC, EARLIEST).1
 }
 
+fn delete_below(leader: &mut Connection, offset: i64) {
+    let topic = DeleteRecordsTopic::default()
+        .with_name(topic_name(TOPIC))
+        .with_partitions(vec![DeleteRecordsPartition::default().with_offset(offset)]);
+    let request = DeleteRecordsRequest::default()
+        .with_topics(vec![topic])
+        .with_timeout_ms(60_000);
+    let reply = leader.call(2, &request).unwrap();
+    assert_eq!(reply.topics[0].partitions[0].error_code, code::NONE);
+}
+
+#[test]
+fn deleted_records_stay_deleted_in_a_folder_that_is_moved_by_hand() {
+    for_highwater_cluster(&ClusterOptions::new().with_controller_apart(), |cluster| {
+        cluster.create_topic(TOPIC, &[&[1]], &[("min.insync.replicas", "1")]);
+        let mut leader = cluster.connect(1).unwrap();
+        for _ in 0..8 {
+            produce_all(&mut leader, TOPIC, "old");
+        }
+        delete_below(&mut leader, 6);
+        cluster.stop(1).unwrap();
+        let first = cluster.data(1).unwrap().to_owned();
+        let second = first.with_extension("second");
+        let log_dirs = format!("{},{}", first.display(), second.display());
+        cluster.set_property(1, "log.dirs", log_dirs).unwrap();
+        cluster.start_again(1).unwrap();
+
+        let folder = format!("{TOPIC}-0");
+        for (from, to) in [(&first, &second), (&second, &first)] {
+            cluster.stop(1).unwrap();
+            std::fs::rename(from.join(&folder), to.join(&folder)).unwrap();
+            cluster.start_again(1).unwrap();
+            cluster.wait_for_leader_and_isr(TOPIC, 0, 1, &[1]);
+            let mut leader = cluster.connect(1).unwrap();
+            assert_eq!(offset_at(&mut leader, TOPIC, EARLIEST), (code::NONE, 6));
+        }
+    });
+}
+
 #[test]
 fn an_unclean_election_brings_no_deleted_record_back_and_deletes_no_new_one() {
     for_highwater_cluster(&ClusterOptions::new().with_controller_apart(), |cluster| {
@@ -42,14 +81,7 @@ fn an_unclean_election_brings_no_deleted_record_back_and_deletes_no_new_one() {
             }
             assert_eq!(produce_all(&mut leader, TOPIC, "old"), offset);
         }
-        let topic = DeleteRecordsTopic::default()
-            .with_name(topic_name(TOPIC))
-            .with_partitions(vec![DeleteRecordsPartition::default().with_offset(6)]);
-        let request = DeleteRecordsRequest::default()
-            .with_topics(vec![topic])
-            .with_timeout_ms(60_000);
-        let reply = leader.call(2, &request).unwrap();
-        assert_eq!(reply.topics[0].partitions[0].error_code, code::NONE);
+        delete_below(&mut leader, 6);
 
         cluster.kill(2).unwrap();
         assert_eq!(fail_over(cluster, 1, 2), 6);

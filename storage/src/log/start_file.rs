@@ -84,8 +84,10 @@ impl OpenLog {
         Ok(kept)
     }
 
-    /// For a log that has lost its checkpoint before it got a start file: where its leader epochs begin, if a deletion
-    /// has cut the first one short. Apache Kafka cuts at the log start, and Highwater one offset before it.
+    /// For a log that has a damaged checkpoint and no start file yet: where its leader epochs begin, if a deletion has
+    /// cut the first one short. Apache Kafka cuts at the log start, and Highwater one offset before it.
+    ///
+    /// A checkpoint that is absent or has stayed behind only causes a warning, since the epochs may be what is wrong.
     fn log_start_by_epochs(
         &self,
         segments: &[Segment],
@@ -100,6 +102,14 @@ impl OpenLog {
             return Ok(None);
         };
         if epoch_before(segments, first.start_offset)? != Some(first.epoch) {
+            return Ok(None);
+        }
+        if !self.log_dir.log_start_offsets.was_unreadable() {
+            tracing::warn!(
+                topic_partition = %self.topic_partition, offset = first.start_offset,
+                "the log start offset is lost, or the leader epochs are wrong. If the records up to this offset were \
+                 deleted, delete them again"
+            );
             return Ok(None);
         }
         tracing::warn!(

@@ -107,8 +107,8 @@ fn the_higher_of_the_two_offsets_counts() {
 }
 
 #[test]
-fn without_both_files_a_log_starts_with_its_leader_epochs() {
-    for fault in [MISSING, EMPTIED, ZEROED] {
+fn without_a_start_file_the_leader_epochs_replace_only_a_damaged_checkpoint() {
+    for (fault, expected) in [(MISSING, 0), (EMPTIED, 14), (ZEROED, 14)] {
         let whole = starting_at(0, true);
         damage(whole.path(), CHECKPOINT, fault);
         assert_eq!(log_start(whole.path()), 0);
@@ -117,7 +117,7 @@ fn without_both_files_a_log_starts_with_its_leader_epochs() {
         damage(dir.path(), CHECKPOINT, fault);
         damage(dir.path(), START_FILE, MISSING);
         let (start, logged) = crate::log::tests::logged(|| log_start(dir.path()));
-        assert_eq!(start, 14);
+        assert_eq!(start, expected);
         assert!(logged.contains("the log start offset is lost"), "{logged}");
     }
 }

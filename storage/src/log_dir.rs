@@ -11,8 +11,8 @@ use highwater_host::{fs, system};
 use parking_lot::Mutex;
 
 use crate::checkpoint::{
-    CLEANER_OFFSET_CHECKPOINT, CleanShutdownMark, LOG_START_OFFSET_CHECKPOINT, OffsetCheckpoint,
-    RECOVERY_POINT_CHECKPOINT, REPLICATION_OFFSET_CHECKPOINT,
+    CLEANER_OFFSET_CHECKPOINT, CleanShutdownMark, OffsetCheckpoint, RECOVERY_POINT_CHECKPOINT,
+    REPLICATION_OFFSET_CHECKPOINT, open_log_starts,
 };
 use crate::errors::StorageError;
 use crate::mapped_file::SyncError;
@@ -129,7 +129,7 @@ impl LogDir {
             clean_mark,
             is_marked: Mutex::new(clean_mark.is_some()),
             has_lost_records: AtomicBool::new(is_unverifiable),
-            log_start_offsets: OffsetCheckpoint::open(path, LOG_START_OFFSET_CHECKPOINT)?,
+            log_start_offsets: open_log_starts(path)?,
             recovery_points,
             high_watermarks: OffsetCheckpoint::open(path, REPLICATION_OFFSET_CHECKPOINT)?,
             cleaner_offsets: OffsetCheckpoint::open(path, CLEANER_OFFSET_CHECKPOINT)?,

@@ -4,6 +4,7 @@
 mod clean_shutdown;
 mod file;
 mod leader_epochs;
+mod log_starts;
 mod meta_properties;
 mod offset_checkpoint;
 mod partition_metadata;
@@ -13,10 +14,13 @@ pub(crate) use file::{Durability, read_text, write_atomically};
 pub(crate) use leader_epochs::{
     LEADER_EPOCH_CHECKPOINT, read_leader_epochs, sync_leader_epochs, write_leader_epochs,
 };
+pub(crate) use log_starts::{
+    OLD_LOG_START_BACKUP, START_SUFFIX, open_log_starts, unrecorded_deletion,
+};
 pub use meta_properties::MetaProperties;
 pub(crate) use offset_checkpoint::{
-    CLEANER_OFFSET_CHECKPOINT, LOG_START_OFFSET_CHECKPOINT, OffsetCheckpoint,
-    RECOVERY_POINT_CHECKPOINT, REPLICATION_OFFSET_CHECKPOINT,
+    CLEANER_OFFSET_CHECKPOINT, OffsetCheckpoint, RECOVERY_POINT_CHECKPOINT,
+    REPLICATION_OFFSET_CHECKPOINT,
 };
 pub(crate) use partition_metadata::{
     PARTITION_METADATA, read_partition_metadata, write_partition_metadata,

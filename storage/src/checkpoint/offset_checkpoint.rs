@@ -107,7 +107,7 @@ impl NextWrite<'_> {
 
 impl OffsetCheckpoint {
     /// Reads the file `name` in `dir`. No file means no offsets. A damaged one counts as absent, and is reported:
-    /// every offset in it can be done without.
+    /// every offset in it can be done without. That does not always hold for the [log starts](super::log_starts).
     ///
     /// # Errors
     /// When the disk does not return it: the next start may, and would trust offsets that were not lowered.
@@ -120,8 +120,23 @@ impl OffsetCheckpoint {
             read => read?,
         };
         let has_file = offsets.is_some();
-        let in_file = Arc::new(offsets.unwrap_or_default());
-        Ok(Self {
+        Ok(Self::with_offsets(
+            dir,
+            name,
+            offsets.unwrap_or_default(),
+            has_file,
+        ))
+    }
+
+    /// A checkpoint with `offsets`. Unless it `has_file` with them already, it counts as absent until its next write.
+    pub(super) fn with_offsets(
+        dir: &Path,
+        name: &'static str,
+        offsets: BTreeMap<TopicPartition, i64>,
+        has_file: bool,
+    ) -> Self {
+        let in_file = Arc::new(offsets);
+        Self {
             dir: dir.to_owned(),
             name,
             was_unreadable: !has_file && dir.join(name).exists(),
@@ -132,7 +147,7 @@ impl OffsetCheckpoint {
                 in_file,
                 ..Offsets::default()
             }),
-        })
+        }
     }
 
     /// The partition's offset in the file.
@@ -270,7 +285,10 @@ fn read(path: &Path) -> Result<Option<BTreeMap<TopicPartition, i64>>, StorageErr
 }
 
 /// Parses the `text` of a checkpoint. `path` is for errors.
-fn parse(path: &Path, text: &str) -> Result<BTreeMap<TopicPartition, i64>, StorageError> {
+pub(super) fn parse(
+    path: &Path,
+    text: &str,
+) -> Result<BTreeMap<TopicPartition, i64>, StorageError> {
     counted_lines(path, text)?
         .into_iter()
         .map(|line| {

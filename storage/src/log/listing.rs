@@ -8,7 +8,7 @@ use highwater_host::fs;
 use super::old_format::refuse_old_format;
 use super::recovery_mark::RECOVERY_MARK;
 use super::truncated_file::TruncatedFile;
-use crate::checkpoint::PARTITION_METADATA;
+use crate::checkpoint::{PARTITION_METADATA, START_SUFFIX};
 use crate::errors::{StorageError, if_found};
 use crate::producer_state::evicted_file::{EVICTED_SUFFIX, EXPECTED_SUFFIX};
 use crate::producer_state::snapshot_file;
@@ -32,8 +32,6 @@ pub(super) const OUTDATED_LOG: &str = "outdated-log";
 pub(super) const OUTDATED_LOG_BEGUN: &str = "outdated-log.begun";
 pub(super) const OUTDATED_SUFFIX: &str = ".outdated";
 pub(super) const OUTDATED_LOG_SUFFIX: &str = ".log.outdated";
-/// The suffix of the file whose name has the [log start offset](super::start_file).
-pub(super) const START_SUFFIX: &str = ".start";
 const LOG_SWAP_SUFFIX: &str = ".log.swap";
 /// The suffix of an empty file that marks a segment as the placeholder for lost ones: an empty one, which a crash can
 /// leave too, or one with [abort markers](super::lost_markers).

@@ -118,7 +118,7 @@ impl OpenLog {
             (self.was_clean, self.recovery_point) = (false, offset);
             extents = super::holes::extents(&segments, tail.next_offset);
         }
-        let start_file = self.recover_log_start(&listing, &segments, tail.next_offset, &epochs)?;
+        let start_file = self.recover_log_start(&listing, &segments, tail.next_offset)?;
         evidence.log_start_offset = self.log_start_offset.unwrap_or(0);
         let mut holes = evidence.holes(&extents);
         let is_mixed = is_of_later_time && later_time < tail.next_offset && !self.is_metadata();

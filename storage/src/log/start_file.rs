@@ -10,19 +10,21 @@
 //! Apache Kafka and earlier releases ignore the file, and may truncate the log and fill it with other records. The
 //! leader epoch in the name tells those from the deleted ones.
 
+use std::borrow::Borrow;
 use std::path::{Path, PathBuf};
 
 use highwater_host::fs;
 
 use super::Log;
-use super::listing::{Listing, START_SUFFIX, remove, sync_dir};
+use super::listing::{Listing, remove, sync_dir};
 use super::open::OpenLog;
+use crate::checkpoint::{START_SUFFIX, unrecorded_deletion};
 use crate::errors::{ReadError, StorageError, if_found};
-use crate::leader_epoch_cache::LeaderEpochCache;
+use crate::record_batch::BatchHeader;
 use crate::segment::{Segment, base_offset_of, file_name};
 use crate::types::CLUSTER_METADATA_TOPIC;
 
-/// Says that the records below `offset` are deleted, and that none of them is of a later epoch than `leader_epoch`.
+/// Says that the records below `offset` are deleted, and that the last of them is of `leader_epoch`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct StartFile {
     offset: i64,
@@ -35,6 +37,19 @@ impl StartFile {
         Some(Self {
             offset: base_offset_of(offset, "")?,
             leader_epoch: leader_epoch.parse().ok()?,
+        })
+    }
+
+    /// Whether the records that `segments` have below the offset are those that were deleted.
+    fn fits(self, segments: &[Segment]) -> Result<bool, StorageError> {
+        Ok(match batch_before(segments, self.offset)? {
+            // After an unclean election, the other records can also be of an earlier epoch.
+            Some(batch) if batch.next_offset() >= self.offset => {
+                batch.partition_leader_epoch == self.leader_epoch
+            }
+            // Compaction has removed the last one.
+            Some(batch) => batch.partition_leader_epoch <= self.leader_epoch,
+            None => true,
         })
     }
 
@@ -52,25 +67,21 @@ impl OpenLog {
         listing: &Listing,
         segments: &[Segment],
         end_offset: i64,
-        epochs: &LeaderEpochCache,
     ) -> Result<Option<StartFile>, StorageError> {
         let mut kept = None;
         let highest_first = listing.start_files.iter().rev();
         for file in highest_first.filter_map(|name| StartFile::parse(name)) {
-            if kept.is_none()
-                && file.offset <= end_offset
-                && epoch_before(segments, file.offset)? <= Some(file.leader_epoch)
-            {
+            if kept.is_none() && file.offset <= end_offset && file.fits(segments)? {
                 kept = Some(file);
             } else {
                 remove(&file.path_in(&self.dir))?;
                 sync_dir(&self.dir)?;
             }
         }
-        let own = match kept {
-            Some(file) => Some(file.offset),
-            None => self.log_start_by_epochs(segments, epochs)?,
-        };
+        let own = kept.map(|file| file.offset);
+        if end_offset > 0 && own.or(self.log_start_offset).is_none() {
+            self.warn_if_log_start_stayed_behind();
+        }
         let first_offset = segments.first().map(Segment::base_offset);
         if own > self.log_start_offset.max(first_offset) {
             tracing::info!(
@@ -84,58 +95,35 @@ impl OpenLog {
         Ok(kept)
     }
 
-    /// For a log that has a damaged checkpoint and no start file yet: where its leader epochs begin, if a deletion has
-    /// cut the first one short. Apache Kafka cuts at the log start, and Highwater one offset before it.
-    ///
-    /// A checkpoint that is absent or has stayed behind only causes a warning, since the epochs may be what is wrong.
-    fn log_start_by_epochs(
-        &self,
-        segments: &[Segment],
-        epochs: &LeaderEpochCache,
-    ) -> Result<Option<i64>, StorageError> {
+    /// For a log that was moved here by hand before it had a start file.
+    fn warn_if_log_start_stayed_behind(&self) {
         let recovery_point = self.log_dir.recovery_points.get(&self.topic_partition);
-        let was_moved = self.was_clean && recovery_point.is_none();
-        let is_lost = self.log_start_offset.is_none()
-            && (was_moved || !self.log_dir.log_start_offsets.exists())
-            && !self.is_metadata();
-        let Some(first) = epochs.entries().first().filter(|_| is_lost) else {
-            return Ok(None);
-        };
-        if epoch_before(segments, first.start_offset)? != Some(first.epoch) {
-            return Ok(None);
-        }
-        if !self.log_dir.log_start_offsets.was_unreadable() {
+        let was_moved = self.was_clean && recovery_point.is_none() && !self.is_metadata();
+        if was_moved && let Some(offset) = unrecorded_deletion(&self.dir) {
             tracing::warn!(
-                topic_partition = %self.topic_partition, offset = first.start_offset,
+                topic_partition = %self.topic_partition, offset,
                 "the log start offset is lost, or the leader epochs are wrong. If the records up to this offset were \
                  deleted, delete them again"
             );
-            return Ok(None);
         }
-        tracing::warn!(
-            topic_partition = %self.topic_partition, offset = first.start_offset,
-            "the log start offset is lost, so the log starts where its leader epochs begin. If the record at this \
-             offset was deleted, delete it again"
-        );
-        Ok(Some(first.start_offset))
     }
 }
 
-/// The leader epoch of the record just before `offset`, if `segments` have it and it can be read.
-fn epoch_before(segments: &[Segment], offset: i64) -> Result<Option<i32>, StorageError> {
-    let Some(segment) = segments
-        .iter()
-        .rfind(|segment| segment.base_offset() < offset)
-    else {
-        return Ok(None);
-    };
-    match segment.use_briefly(|| segment.find(offset - 1, segment.size())) {
-        Ok(Some(found)) if found.header.base_offset < offset => {
-            Ok(Some(found.header.partition_leader_epoch))
+/// The last batch of `segments` that begins below `offset`; `None` also if damage hides it.
+fn batch_before(
+    segments: &[impl Borrow<Segment>],
+    offset: i64,
+) -> Result<Option<BatchHeader>, StorageError> {
+    let last_first = segments.iter().rev().map(Borrow::<Segment>::borrow);
+    for segment in last_first.filter(|segment| segment.base_offset() < offset) {
+        match segment.use_briefly(|| segment.last_before(offset)) {
+            Ok(None) => {}
+            Ok(batch) => return Ok(batch),
+            Err(ReadError::Storage(error)) => return Err(error),
+            Err(_) => break,
         }
-        Err(ReadError::Storage(error)) => Err(error),
-        Ok(_) | Err(_) => Ok(None),
     }
+    Ok(None)
 }
 
 impl Log {
@@ -152,20 +140,32 @@ impl Log {
 
     /// As [`Log::update_start_file`], for a caller that holds the rewriting lock.
     pub(super) fn update_start_file_locked(&self) {
-        let wanted = self.offset_for_start_file().map(|offset| {
-            let last_deleted = self.epochs.read().epoch_before_start(offset);
-            let epoch = last_deleted.or_else(|| self.latest_epoch());
-            StartFile {
-                offset,
-                leader_epoch: epoch.map_or(i32::MAX, |epoch| epoch.0),
-            }
-        });
-        if let Err(error) = self.replace_start_file(wanted) {
+        let wanted = self
+            .offset_for_start_file()
+            .map(|offset| self.start_file_at(offset));
+        if let Err(error) = wanted
+            .transpose()
+            .and_then(|file| self.replace_start_file(file))
+        {
             tracing::warn!(
                 topic_partition = %self.topic_partition, %error,
                 "cannot store the log start offset in the partition's directory"
             );
         }
+    }
+
+    fn start_file_at(&self, offset: i64) -> Result<StartFile, StorageError> {
+        let last_deleted = self.epochs.read().epoch_before_start(offset);
+        let leader_epoch = match last_deleted {
+            Some(epoch) => epoch.0,
+            // Apache Kafka's leader epochs begin at the log start.
+            None => batch_before(self.segments.load_full().as_slice(), offset)?
+                .map_or(-1, |batch| batch.partition_leader_epoch),
+        };
+        Ok(StartFile {
+            offset,
+            leader_epoch,
+        })
     }
 
     /// Removes the start file before the log is truncated to an `end_offset` below it. The caller holds the rewriting

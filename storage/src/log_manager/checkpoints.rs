@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 
 use super::{LogDir, LogManager};
-use crate::checkpoint::OffsetCheckpoint;
+use crate::checkpoint::{OLD_LOG_START_BACKUP, OffsetCheckpoint};
 use crate::errors::StorageError;
 use crate::log::Log;
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
@@ -15,9 +15,6 @@ type OffsetOf = fn(&Log) -> Option<i64>;
 const RECOVERY_POINT: OffsetOf = |log| Some(log.for_checkpoint(log.recovery_point()));
 const HIGH_WATERMARK: OffsetOf = |log| Some(log.for_checkpoint(log.high_watermark()));
 const LOG_START: OffsetOf = Log::log_start_for_checkpoint;
-
-/// A copy of the log start checkpoint that earlier releases keep. After a downgrade, they would trust an outdated one.
-const OLD_LOG_START_BACKUP: &str = "log-start-offsets.backup";
 
 impl LogManager {
     /// Writes recovery points, high watermarks and log starts.
@@ -109,9 +106,8 @@ impl LogManager {
         let logs = self.logs_where(|log| *log.topic_partition().topic != *CLUSTER_METADATA_TOPIC);
         logs.iter().for_each(|log| log.update_start_file());
         for log_dir in &self.dirs {
-            if logs.iter().any(|log| log.lies_in(log_dir))
-                && let Err(error) = complete_log_start_checkpoint(log_dir)
-            {
+            let has_logs = logs.iter().any(|log| log.lies_in(log_dir));
+            if let Err(error) = complete_log_start_checkpoint(log_dir, has_logs) {
                 tracing::warn!(%error, "cannot write the log start offset checkpoint");
                 log_dir.note_error(&error);
             }
@@ -138,11 +134,14 @@ impl LogManager {
     }
 }
 
-fn complete_log_start_checkpoint(log_dir: &LogDir) -> Result<(), StorageError> {
-    log_dir.log_start_offsets.create_if_absent()?;
-    log_dir.log_start_offsets.save_all()?;
+fn complete_log_start_checkpoint(log_dir: &LogDir, has_logs: bool) -> Result<(), StorageError> {
     let backup = log_dir.path().join(OLD_LOG_START_BACKUP);
-    if backup.exists() {
+    let has_backup = backup.exists();
+    if has_logs || has_backup {
+        log_dir.log_start_offsets.create_if_absent()?;
+        log_dir.log_start_offsets.save_all()?;
+    }
+    if has_backup {
         highwater_host::fs::remove_file(&backup)
             .map_err(|error| StorageError::io("remove", &backup, error))?;
     }

@@ -35,7 +35,7 @@ mod letter_case;
 mod loading;
 mod move_folders;
 mod moves;
-mod names;
+pub(crate) mod names;
 mod sweeps;
 mod types;
 mod unloaded;

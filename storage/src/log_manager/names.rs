@@ -11,7 +11,7 @@ const MOVED: &str = "moved";
 
 /// What a directory's name says.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum DirName {
+pub(crate) enum DirName {
     /// A partition: `topic-0`.
     Partition(TopicPartition),
     /// One that was deleted and waits to be removed: `topic-0.<32 hex digits>-delete`.
@@ -26,7 +26,7 @@ pub(super) enum DirName {
 
 /// Classifies the name of a folder in a log directory: a partition's `<topic>-<partition>`, one that ends in `-delete`,
 /// `-future` or `-moved`, or anything else.
-pub(super) fn parse_dir_name(name: &str) -> DirName {
+pub(crate) fn parse_dir_name(name: &str) -> DirName {
     let with_suffix = || {
         let (rest, suffix) = name.rsplit_once('-')?;
         let (partition, unique) = rest.rsplit_once('.')?;

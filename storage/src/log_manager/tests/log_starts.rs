@@ -3,6 +3,7 @@
 use super::*;
 
 const CHECKPOINT: &str = "log-start-offset-checkpoint";
+const BACKUP: &str = "log-start-offsets.backup";
 const START_FILE: &str = "t-0/00000000000000000015.0.start";
 
 /// What a fault leaves of a file's bytes; `None` for no file.
@@ -107,8 +108,22 @@ fn the_higher_of_the_two_offsets_counts() {
 }
 
 #[test]
-fn without_a_start_file_the_leader_epochs_replace_only_a_damaged_checkpoint() {
-    for (fault, expected) in [(MISSING, 0), (EMPTIED, 14), (ZEROED, 14)] {
+fn the_backup_of_an_earlier_release_serves_once() {
+    for fault in DAMAGES {
+        let dir = starting_at(15, true);
+        std::fs::copy(dir.path().join(CHECKPOINT), dir.path().join(BACKUP)).unwrap();
+        damage(dir.path(), START_FILE, MISSING);
+        for _ in 0..2 {
+            damage(dir.path(), CHECKPOINT, fault);
+            assert_eq!(log_start(dir.path()), 15);
+            assert!(!dir.path().join(BACKUP).exists());
+        }
+    }
+}
+
+#[test]
+fn the_start_fails_only_if_no_file_has_the_offset_of_a_deletion() {
+    for fault in DAMAGES {
         let whole = starting_at(0, true);
         damage(whole.path(), CHECKPOINT, fault);
         assert_eq!(log_start(whole.path()), 0);
@@ -116,10 +131,41 @@ fn without_a_start_file_the_leader_epochs_replace_only_a_damaged_checkpoint() {
         let dir = starting_at(15, true);
         damage(dir.path(), CHECKPOINT, fault);
         damage(dir.path(), START_FILE, MISSING);
-        let (start, logged) = crate::log::tests::logged(|| log_start(dir.path()));
-        assert_eq!(start, expected);
-        assert!(logged.contains("the log start offset is lost"), "{logged}");
+        let message = LogDir::open(dir.path()).err().unwrap().to_string();
+        assert!(message.contains("printf '0\\n0\\n' >"), "{message}");
+        std::fs::write(dir.path().join(CHECKPOINT), "0\n0\n").unwrap();
+        assert_eq!(log_start(dir.path()), 0);
     }
+}
+
+#[test]
+fn a_folder_that_is_moved_without_a_start_file_is_reported() {
+    let dir = starting_at(15, true);
+    damage(dir.path(), START_FILE, MISSING);
+    let target = moved_from(dir.path(), false);
+    std::fs::write(target.path().join(CHECKPOINT), "0\n0\n").unwrap();
+    let (_, logged) = crate::log::tests::logged(|| log_start(target.path()));
+    assert!(logged.contains("the log start offset is lost"), "{logged}");
+}
+
+#[test]
+fn a_log_of_kafka_gets_a_start_file_that_fits() {
+    let dir = starting_at(15, true);
+    damage(dir.path(), START_FILE, MISSING);
+    std::fs::write(
+        dir.path().join("t-0/leader-epoch-checkpoint"),
+        "0\n1\n0 15\n",
+    )
+    .unwrap();
+    assert_eq!(log_start(dir.path()), 15);
+    assert_eq!(log_start(moved_from(dir.path(), true).path()), 15);
+}
+
+#[test]
+fn a_start_file_from_a_later_epoch_deletes_nothing() {
+    let dir = starting_at(0, true);
+    std::fs::write(dir.path().join("t-0/00000000000000000015.3.start"), "").unwrap();
+    assert_eq!(log_start(dir.path()), 0);
 }
 
 #[test]

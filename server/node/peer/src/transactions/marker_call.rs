@@ -59,17 +59,18 @@ impl Call for MarkerCall {
         let mut grouped: BTreeMap<TxnMarker, BTreeMap<_, Vec<_>>> = BTreeMap::new();
         for call in calls {
             let topics = grouped.entry(call.marker).or_default();
-            let topic = topics.entry((&*call.target.partition.topic, call.stamp, call.is_repeat));
+            let repeated = call.is_repeat.then_some(call.target.partition.partition);
+            let topic = topics.entry((&*call.target.partition.topic, call.stamp, repeated));
             topic.or_default().push(&call.target);
         }
         let markers = grouped.into_iter().map(|(marker, topics)| {
             let topics = topics
                 .into_iter()
-                .map(|((name, stamp, is_repeat), targets)| {
+                .map(|((name, stamp, repeated), targets)| {
                     let indexes = targets.iter().map(|target| target.partition.partition);
                     let mut topic = WritableTxnMarkerTopic {
                         name: StrBytes::from_string(name.to_owned()),
-                        partition_indexes: indexes.filter(|_| !is_repeat).collect(),
+                        partition_indexes: indexes.filter(|_| repeated.is_none()).collect(),
                         outcomes: Some(encode_earlier(&targets)),
                         stamp: None,
                     };
@@ -124,10 +125,12 @@ impl Call for MarkerCall {
 
 #[cfg(test)]
 mod tests {
-    use highwater_transactions::ProducerIdAndEpoch;
+    use highwater_storage::LeaderEpoch;
+    use highwater_transactions::{ProducerIdAndEpoch, TxnIdentity, TxnOutcome};
     use highwater_wire::messages::write_txn_markers_response::*;
 
     use super::*;
+    use crate::transactions::marker_outcomes::decode_earlier;
 
     fn calls() -> [MarkerCall; 3] {
         [(1, 0), (2, 0), (1, 1)].map(|(id, index)| MarkerCall {
@@ -170,6 +173,30 @@ mod tests {
         }
         let response = WriteTxnMarkersResponse::default();
         assert_eq!(MarkerCall::outcomes(&calls, &response), [Ok(None); 3]);
+    }
+
+    #[test]
+    fn a_leader_reads_all_outcomes_of_a_coordinator_and_no_more() {
+        let identity = TxnIdentity {
+            topic_id: [1; 16],
+            first_offset: 0,
+            leader_epoch: LeaderEpoch(0),
+        };
+        let outcome = TxnOutcome {
+            identity,
+            is_commit: true,
+        };
+        for (is_repeat, count) in [(false, 2), (true, 2), (false, 100), (true, 100)] {
+            let mut calls = calls();
+            for call in &mut calls {
+                call.is_repeat = is_repeat;
+                call.target.earlier = vec![outcome; count];
+            }
+            let markers = MarkerCall::request(&calls).markers;
+            let topics = markers.iter().flat_map(|marker| &marker.topics);
+            let read = topics.flat_map(|topic| decode_earlier(topic).into_values());
+            assert_eq!(read.flatten().count(), 2 * calls.len());
+        }
     }
 
     #[test]

@@ -3,7 +3,8 @@
 //! A topic of the request has those of the producer's earlier transactions, by partition. If it has that field, each
 //! partition of the response has the outcome of the transaction that the marker has ended.
 //!
-//! A topic without partition indexes only repeats the earlier outcomes. Other brokers find nothing to write in it.
+//! A topic without partition indexes only repeats the earlier outcomes of one partition. Other brokers find nothing to
+//! write in it.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +12,9 @@ use highwater_replication::primitives::Reader;
 use highwater_transactions::{MarkerTarget, TxnOutcome};
 use highwater_wire::messages::Opaque;
 use highwater_wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
+
+/// The last commit and the last abort. No more are read, since the weight of a request goes by its topics and partitions.
+const OUTCOMES_PER_PARTITION: usize = 2;
 
 pub(super) fn encode_earlier(targets: &[&MarkerTarget]) -> Opaque {
     let mut field = Vec::new();
@@ -31,7 +35,10 @@ pub(super) fn decode_earlier(topic: &WritableTxnMarkerTopic) -> BTreeMap<i32, Ve
             .map_or(&[][..], |field| &field.0[..]),
     );
     let mut earlier = BTreeMap::<_, Vec<_>>::new();
-    while let (Ok(index), Ok(outcome)) = (reader.int32(), TxnOutcome::read(&mut reader)) {
+    let entries =
+        std::iter::from_fn(|| reader.int32().ok().zip(TxnOutcome::read(&mut reader).ok()));
+    let partitions = topic.partition_indexes.len().max(1);
+    for (index, outcome) in entries.take(OUTCOMES_PER_PARTITION * partitions) {
         earlier.entry(index).or_default().push(outcome);
     }
     earlier

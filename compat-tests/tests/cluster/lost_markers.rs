@@ -45,8 +45,8 @@ impl Application {
         }
     }
 
-    fn add_partition(&self, cluster: &Cluster) {
-        let request = self.producer.add_partitions(3, &self.name, &[0]);
+    fn add_partition(&self, cluster: &Cluster, topic: &str) {
+        let request = self.producer.add_partitions(3, topic, &[0]);
         succeed(cluster, STATES, |coordinator| {
             let added = coordinator.call(3, &request).unwrap();
             added.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
@@ -55,7 +55,7 @@ impl Application {
 
     fn write(&mut self, cluster: &Cluster) {
         if !self.is_version_2 {
-            self.add_partition(cluster);
+            self.add_partition(cluster, &self.name);
         }
         let now_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
         let request = self.producer.produce(&self.name, 0, self.sequence, now_ms);
@@ -200,6 +200,31 @@ fn a_transaction_keeps_its_outcome_whether_or_not_its_producer_goes_on() {
                 );
             }
         }
+    });
+}
+
+#[test]
+fn a_commit_is_kept_whose_marker_was_sent_twice() {
+    for_highwater_cluster(&options(), |cluster| {
+        let [_, leader] = coordinator_and_other(cluster);
+        let follower = leader % 3 + 1;
+        let mut application = Application::start(cluster, "slow", leader, false);
+        reassign(cluster, "slow", &[leader, follower]);
+        cluster.wait_for_partition("slow", 0, "a second replica", |view| view.isr.len() == 2);
+        cluster.create_topic("fast", &[&[leader]], &[]);
+        application.write(cluster);
+        // Once this partition has its marker, the leader stops waiting for the other one.
+        application.add_partition(cluster, "fast");
+        cluster.pause(follower).unwrap();
+        application.end(cluster, true);
+        cluster.kill(follower).unwrap();
+        cluster.kill(leader).unwrap();
+        cluster.lose_tail(leader, "slow", 0, 1).unwrap();
+        cluster.start_again(follower).unwrap();
+        cluster.start_again(leader).unwrap();
+        application.write(cluster);
+        application.end(cluster, true);
+        assert!(application.aborted(cluster).is_empty());
     });
 }
 

@@ -15,7 +15,9 @@ use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
 use highwater_storage::{AppendError, AppendOrigin, TopicPartition, TxnCheck};
-use highwater_transactions::{Answer, MarkerResult, ProducerIdAndEpoch, TxnMarker, TxnOutcome};
+use highwater_transactions::{
+    Answer, MarkerResult, ProducerIdAndEpoch, TxnIdentity, TxnMarker, TxnOutcome,
+};
 use highwater_wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
@@ -23,6 +25,7 @@ use parking_lot::Mutex;
 use super::marker_outcomes::decode_earlier;
 use super::marker_stamp::{Rounds, Stamp};
 use super::open_transaction::OpenTransaction;
+use super::unreported::Unreported;
 
 /// Writes the markers of this broker's coordinator, of other brokers and of administrators.
 #[derive(Clone)]
@@ -30,6 +33,7 @@ pub struct MarkerWriter {
     pub(super) replicas: Arc<ReplicaManager>,
     groups: Arc<GroupCoordinator>,
     rounds: Arc<Rounds>,
+    unreported: Arc<Unreported>,
     /// The partitions and producer ids for which a lost marker is being appended.
     restoring: Arc<Mutex<BTreeSet<(TopicPartition, i64)>>>,
 }
@@ -41,6 +45,7 @@ impl MarkerWriter {
             replicas,
             groups,
             rounds: Arc::default(),
+            unreported: Arc::default(),
             restoring: Arc::default(),
         }
     }
@@ -132,18 +137,42 @@ impl MarkerWriter {
         }
         let is_commit = marker.is_commit && !is_earlier;
         let identity = open.and_then(|open| open.identity);
-        let ended = identity.map(|identity| TxnOutcome {
-            identity,
-            is_commit,
-        });
-        let written = self.write_in(
+        self.end(
             &partition,
             TxnMarker {
                 is_commit,
                 ..marker
             },
-        );
-        written.map(move |written| written.map(|()| ended))
+            identity,
+        )
+    }
+
+    /// Appends `marker` for the transaction that is `open`. Answers with the outcome of that one, or else of the one
+    /// that an earlier attempt has ended.
+    fn end(
+        &self,
+        partition: &Arc<Partition>,
+        marker: TxnMarker,
+        open: Option<TxnIdentity>,
+    ) -> Answer<MarkerResult> {
+        let name = partition.topic_partition().clone();
+        let key = (name, partition.leader_epoch(), marker.producer.id);
+        let is_commit = marker.is_commit;
+        let ended = open.map(|identity| TxnOutcome {
+            identity,
+            is_commit,
+        });
+        let ended = ended.or_else(|| self.unreported.get(&key));
+        let written = self.write_in(partition, marker);
+        if let (Answer::Parked(_), Some(outcome)) = (&written, ended) {
+            self.unreported.keep(key.clone(), outcome);
+        }
+        let unreported = Arc::clone(&self.unreported);
+        written.map(move |written| {
+            written?;
+            unreported.forget(&key);
+            Ok(ended)
+        })
     }
 
     /// Appends a marker only if one of the `earlier` transactions is open. Of `marker`, only the producer id and the
@@ -195,12 +224,13 @@ impl MarkerWriter {
         } = outcome;
         let open = OpenTransaction::of(partition, marker.producer.id);
         let written = if open.is_some_and(|open| open.identity == Some(identity)) {
-            self.write_in(
+            self.end(
                 partition,
                 TxnMarker {
                     is_commit,
                     ..marker
                 },
+                Some(identity),
             )
         } else {
             Answer::Ready(Err(ResponseError::RequestTimedOut))

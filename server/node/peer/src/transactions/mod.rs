@@ -8,6 +8,7 @@ mod marker_stamp;
 mod marker_writer;
 mod open_transaction;
 mod positions;
+mod unreported;
 mod verification_call;
 mod verifier;
 

@@ -16,6 +16,7 @@ long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atom
   schema_registry::{connections::stalled_uploads_and,topic::a_topic_that_exceeds_the_memory})
 
 suite=(cargo test -p compat-tests --no-fail-fast)
+search=(cargo test -p highwater-replication --test search)
 # With test-features, the program is the one that `cargo test` has built.
 disk_full=(cargo test -p highwater-storage -p test-features --lib -- disk_full::)
 
@@ -63,6 +64,7 @@ part_gate() {
   selection=$(.ci/test-other-crates --print-crates)
   read -ra other_crates <<<"$selection"
   step "the other crates, and seeds of the simulation" as_user cargo test --no-fail-fast "${other_crates[@]}"
+  step "the search of replication" as_user "${search[@]}" -- --skip=deep_scopes
   step "the binary and its cost" as_user cargo test --no-fail-fast --test cli --test cost
   # The other modules of that program are those of the suite raw.
   step "recorded responses of three brokers" as_user cargo test --test recorded -- three_brokers::
@@ -106,6 +108,7 @@ part_memory() {
 part_simulation() {
   packages
   step "the long simulation" "${suite[@]}" --test simulation
+  step "the deep search of replication" as_user "${search[@]}" -- deep_scopes
 }
 
 part_docker() {

@@ -2,4 +2,5 @@
 
 mod invariants;
 mod model;
+mod playback;
 mod scripts;

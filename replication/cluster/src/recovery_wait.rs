@@ -8,7 +8,7 @@ use super::image::ClusterImage;
 use super::liveness::BrokerLiveness;
 
 /// The wait of one partition in which a replica could be elected, but others may have more records.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Wait {
     pub(super) leader_epoch: LeaderEpoch,
     since_ms: i64,

@@ -40,14 +40,14 @@ use super::topic_rules::{ReplicationDefaults, TopicRules};
 
 /// The log end reports that the active controller has of partitions without a leader, and its waits
 /// for the missing ones.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct UncleanRecovery {
     partitions: BTreeMap<(TopicId, i32), Recovery>,
 }
 
 /// The state of one leaderless partition: each broker's report with its broker epoch, and the wait
 /// for further reports.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Recovery {
     reports: BTreeMap<BrokerId, (BrokerEpoch, LogEndReport, Intact)>,
     wait: Option<Wait>,

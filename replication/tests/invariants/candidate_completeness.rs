@@ -16,7 +16,7 @@ impl Invariant for CandidateCompleteness {
         true
     }
 
-    fn check(&mut self, world: &World) -> Result<(), String> {
+    fn check(&self, world: &World) -> Result<(), String> {
         let history = &world.history;
         if history.is_loss_open {
             return Ok(());

@@ -15,7 +15,7 @@ impl Invariant for ConsistentReads {
         true
     }
 
-    fn check(&mut self, world: &World) -> Result<(), String> {
+    fn check(&self, world: &World) -> Result<(), String> {
         let history = &world.history;
         for (offset, record) in &history.consumed {
             let committed = history.committed.get(*offset as usize);

@@ -15,7 +15,7 @@ impl Invariant for FollowerReads {
         true
     }
 
-    fn check(&mut self, world: &World) -> Result<(), String> {
+    fn check(&self, world: &World) -> Result<(), String> {
         let history = &world.history;
         if history.is_loss_open {
             return Ok(());

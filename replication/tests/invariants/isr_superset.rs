@@ -12,7 +12,7 @@ impl Invariant for IsrSuperset {
         "ISR superset"
     }
 
-    fn check(&mut self, world: &World) -> Result<(), String> {
+    fn check(&self, world: &World) -> Result<(), String> {
         let partition = partition(world.metadata.latest());
         let broker = partition
             .leader

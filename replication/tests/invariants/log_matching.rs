@@ -11,7 +11,7 @@ impl Invariant for LogMatching {
         "log matching"
     }
 
-    fn check(&mut self, world: &World) -> Result<(), String> {
+    fn check(&self, world: &World) -> Result<(), String> {
         let brokers: Vec<_> = world.brokers.values().collect();
         for (index, first) in brokers.iter().enumerate() {
             for second in &brokers[..index] {

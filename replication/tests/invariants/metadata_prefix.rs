@@ -12,7 +12,7 @@ impl Invariant for MetadataPrefix {
         "metadata prefix"
     }
 
-    fn check(&mut self, world: &World) -> Result<(), String> {
+    fn check(&self, world: &World) -> Result<(), String> {
         for broker in world.brokers.values() {
             let Some(image) = broker.image() else {
                 continue;

@@ -1,11 +1,14 @@
-//! What must hold after every event of a script, one file each.
+//! What must hold after every event, one file each.
 
 mod candidate_completeness;
 mod consistent_reads;
+mod enough_copies;
 mod follower_reads;
 mod isr_superset;
 mod log_matching;
+mod membership;
 mod metadata_prefix;
+mod most_complete;
 mod no_loss;
 
 use highwater_replication::cluster::PartitionImage;
@@ -13,9 +16,10 @@ use highwater_storage::BrokerId;
 
 use crate::model::broker::Broker;
 use crate::model::history::History;
+use crate::model::shared::Shared;
 use crate::model::world::World;
 
-/// A check that is made after every step. It may remember what was before.
+/// A check that is made after every step.
 pub(crate) trait Invariant {
     fn name(&self) -> &'static str;
 
@@ -25,31 +29,51 @@ pub(crate) trait Invariant {
     }
 
     /// Whether it holds now; if not, what is wrong.
-    fn check(&mut self, world: &World) -> Result<(), String>;
+    fn check(&self, world: &World) -> Result<(), String>;
 }
 
-/// All of them, for one run.
+/// Those that look at one state alone.
+const OF_A_STATE: &[&dyn Invariant] = &[
+    &candidate_completeness::CandidateCompleteness,
+    &log_matching::LogMatching,
+    &isr_superset::IsrSuperset,
+    &no_loss::NoLoss,
+    &consistent_reads::ConsistentReads,
+    &metadata_prefix::MetadataPrefix,
+    &follower_reads::FollowerReads,
+    &membership::Membership,
+];
+
+/// All of them, for one run. An error names the first that does not hold, and says what is wrong.
+#[derive(Clone, Default)]
 pub(crate) struct Invariants {
-    all: Vec<Box<dyn Invariant>>,
+    /// How many entries of the metadata log have been checked.
+    position: usize,
+    pub(crate) account: Shared<no_loss::LossAccount>,
 }
 
 impl Invariants {
-    pub(crate) fn new() -> Self {
-        let all: Vec<Box<dyn Invariant>> = vec![
-            Box::new(candidate_completeness::CandidateCompleteness),
-            Box::new(log_matching::LogMatching),
-            Box::new(isr_superset::IsrSuperset),
-            Box::new(no_loss::NoLoss::default()),
-            Box::new(consistent_reads::ConsistentReads),
-            Box::new(metadata_prefix::MetadataPrefix),
-            Box::new(follower_reads::FollowerReads),
-        ];
-        Self { all }
+    /// Checks how the metadata has changed since the last call.
+    pub(crate) fn check_changes(&mut self, world: &World) -> Result<(), String> {
+        let checked = std::mem::replace(&mut self.position, world.metadata.len());
+        if checked == self.position || world.may_lose {
+            return Ok(());
+        }
+        // The image before the first entry has no partition.
+        for change in world.metadata.images()[checked.max(1)..].windows(2) {
+            enough_copies::check(world, &change[0], &change[1])
+                .map_err(|wrong| format!("enough copies: {wrong}"))?;
+        }
+        most_complete::check(world).map_err(|wrong| format!("most complete log: {wrong}"))?;
+        self.account
+            .on_metadata(world)
+            .map_err(|wrong| format!("no loss: {wrong}"))
     }
 
-    /// The first that does not hold, by name, and what is wrong.
+    /// Checks those changes, and the present state.
     pub(crate) fn check(&mut self, world: &World) -> Result<(), String> {
-        for invariant in &mut self.all {
+        self.check_changes(world)?;
+        for invariant in OF_A_STATE {
             if world.may_lose && invariant.is_about_loss() {
                 continue;
             }

@@ -6,12 +6,14 @@ use super::{Invariant, effective_min_isr};
 use crate::model::metadata::partition;
 use crate::model::world::World;
 
-/// Nothing that was promised is lost: every record that was acknowledged with acks=all is committed, at its offset. An
-/// unclean election happens only where the topic allows it or somebody asks for it, or when so many brokers have lost
+/// Nothing that was promised is lost: every record that was acknowledged with acks=all is committed, at its offset.
+#[derive(Debug)]
+pub(super) struct NoLoss;
+
+/// An unclean election happens only where the topic allows it or somebody asks for it, or when so many brokers have lost
 /// records since the ISR was last large enough that nobody can know any more (KIP-966).
-#[derive(Debug, Default)]
-pub(super) struct NoLoss {
-    position: usize,
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LossAccount {
     min_isr: usize,
     /// How many in-sync replicas were enough when the ISR was last large enough: so many had all that is committed.
     enough: usize,
@@ -31,7 +33,7 @@ impl Invariant for NoLoss {
         true
     }
 
-    fn check(&mut self, world: &World) -> Result<(), String> {
+    fn check(&self, world: &World) -> Result<(), String> {
         let history = &world.history;
         for (offset, record) in &history.acked {
             if history.committed.get(*offset as usize) != Some(record) {
@@ -40,10 +42,14 @@ impl Invariant for NoLoss {
                 ));
             }
         }
-        if world.metadata.len() == self.position {
-            return Ok(());
-        }
-        self.position = world.metadata.len();
+        Ok(())
+    }
+}
+
+impl LossAccount {
+    /// Checks the latest metadata, and remembers what later checks need of it.
+    pub(super) fn on_metadata(&mut self, world: &World) -> Result<(), String> {
+        let history = &world.history;
         let image = world.metadata.latest();
         let partition = partition(image);
         if history.unclean_elections > self.unclean_elections {

@@ -11,12 +11,13 @@ use super::network::Network;
 use super::notes::Notes;
 use super::rules::Rule;
 use super::setup::Setup;
+use super::shared::Shared;
 
 /// Everything but the broker itself.
 pub(crate) struct Around<'a> {
     pub(crate) setup: &'a Setup,
     pub(crate) network: &'a mut Network,
-    pub(crate) history: &'a mut History,
+    pub(crate) history: &'a mut Shared<History>,
     pub(crate) notes: &'a mut Notes,
     /// True time.
     pub(crate) now_ms: i64,

@@ -15,7 +15,7 @@ use super::log::ReplicaLog;
 use super::message::{Channel, LogEnd};
 
 /// A machine with a broker on it.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Broker {
     pub(crate) id: BrokerId,
     /// The replica's log; the process keeps it in memory, the disk has its synced part.
@@ -32,6 +32,7 @@ pub(crate) struct Broker {
     pub(crate) run: Option<Run>,
     /// Whether the process is stopped by a signal: it does nothing, but time goes on.
     pub(crate) is_paused: bool,
+    pub(crate) restarts: u32,
     /// How often it registered after an end that was not a clean stop: whether it lost records then, nobody can know.
     pub(crate) unclean_registrations: usize,
 }
@@ -61,7 +62,7 @@ pub(crate) struct Parked {
 }
 
 /// One run of a broker process.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Run {
     pub(crate) incarnation: Uuid,
     /// What it says of the run before it when it registers.

@@ -51,7 +51,7 @@ pub(crate) struct Uncommitted {
 }
 
 /// What a controller has while it believes that it is the active one.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Active {
     pub(crate) term: i32,
     pub(crate) liveness: BrokerLiveness,
@@ -62,7 +62,7 @@ pub(crate) struct Active {
 }
 
 /// A controller process.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Controller {
     pub(crate) id: usize,
     /// The committed metadata that it has.
@@ -174,6 +174,7 @@ impl Controller {
         let Some(active) = &mut self.active else {
             return;
         };
+        active.recovery.forget_led(&self.image);
         for after in active
             .uncommitted
             .take()

@@ -2,7 +2,7 @@
 
 use highwater_replication::state::follower::{
     FetchAnswer, FetchPosition, FollowerState, FollowerStep, LeaderError, LogEndStep, LogStartStep,
-    follower_high_watermark, follower_log_start_offset,
+    follower_high_watermark, follower_log_start_offset, has_unverifiable_tail,
 };
 use highwater_replication::state::replica_progress::{FollowerFetch, UNSPECIFIED_BROKER_EPOCH};
 use highwater_replication::state::truncation::{EpochEnd, FollowerLog, truncation};
@@ -13,9 +13,6 @@ use super::broker::{Broker, Question};
 use super::log::Record;
 use super::message::{Body, Channel, LogEnd, Node, Purpose};
 use super::rules::Rule;
-
-/// `replica.fetch.backoff.ms`.
-const BACK_OFF_MS: i64 = 1_000;
 
 impl Broker {
     /// Begins to follow in a leader epoch.
@@ -168,6 +165,13 @@ impl Broker {
                 } else {
                     up_to_epoch
                 };
+                if has_unverifiable_tail(sent.leader_epoch, log_start_offset, &self.log) {
+                    let offset = sent.fetch_offset;
+                    around
+                        .notes
+                        .add(|| format!("{id}: drops its log, begins at {offset}"));
+                    self.log.restart_at(offset);
+                }
                 self.append_as_follower(up_to_epoch, sent, records, around);
                 self.take_over(high_watermark, log_start_offset, around);
             }
@@ -321,9 +325,10 @@ impl Broker {
                     .add(|| format!("{id}: fetches no more in this leader epoch"));
                 follower.on_failed();
             }
+            _ if around.setup.back_off_ms == 0 => {}
             _ => {
                 around.notes.add(|| format!("{id}: backs off"));
-                follower.on_back_off(now_ms + BACK_OFF_MS);
+                follower.on_back_off(now_ms + around.setup.back_off_ms);
             }
         }
     }

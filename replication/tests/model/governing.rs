@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use highwater_replication::cluster::{ClusterImage, ReplicationDefaults, TopicRules};
+use highwater_storage::BrokerId;
 
 use super::broker::Run;
 use super::controller::{Controller, Desk, ElectionKind, Wish};
@@ -105,6 +106,17 @@ impl World {
                 broker.unclean_registrations += 1;
             }
         }
+    }
+
+    /// Whether the elected controller takes the registered run of a broker to be alive.
+    pub(crate) fn has_session(&self, id: BrokerId) -> bool {
+        let active = self.controllers[self.elected - 1].active.as_ref();
+        let known = active.zip(self.metadata.latest().broker(id));
+        known.is_some_and(|(active, broker)| {
+            active
+                .liveness
+                .has_live_session(id, broker.epoch, self.now_ms)
+        })
     }
 
     /// min.insync.replicas of the topic, as committed.

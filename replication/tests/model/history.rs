@@ -25,7 +25,7 @@ pub(crate) enum Answer {
 }
 
 /// The truth about the partition.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct History {
     /// All that is committed, from offset 0 on. Its length is the true high watermark: the highest that any leader
     /// ever had. Only an unclean election takes something away.
@@ -71,6 +71,11 @@ impl History {
             return;
         }
         let to = log.high_watermark();
+        if to < from {
+            self.violations.push(format!(
+                "leader {broker} moves its high watermark back from {from} to {to}"
+            ));
+        }
         for offset in from.max(log.start_offset())..to {
             let Some(record) = log.get(offset) else {
                 self.violations.push(format!(

@@ -190,11 +190,7 @@ impl Broker {
         }
         let read_log_end_offset = self.log.end_offset();
         let learned = ask_leader!(self, around, |state, log, moment| {
-            let checked_in = if around.is_off(Rule::FetchEpoch) {
-                state.leader_epoch()
-            } else {
-                sent.leader_epoch
-            };
+            let checked_in = state.leader_epoch();
             state.on_follower_fetch(&fetch, checked_in, read_log_end_offset, log, moment)
         });
         match learned {

@@ -201,6 +201,13 @@ impl Broker {
             return;
         }
         run.config = Some(config.clone());
+        // As in the runtime, a lower minimum commits nothing for a leadership that this image has ended.
+        let assigned = partition(image);
+        let leads_on = assigned.leader == Some(self.id)
+            && assigned.leader_epoch.0 <= run.replica.leader_epoch().0 + 1;
+        if run.replica.as_leader().is_some() && !leads_on {
+            run.replica.on_removed();
+        }
         let effects = run.replica.on_config(config, log, &moment);
         self.carry_out(effects, around);
     }

@@ -28,7 +28,7 @@ pub(crate) struct Entry {
 }
 
 /// The committed metadata log, and what the cluster is after each of its entries.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct MetadataLog {
     images: Vec<Arc<ClusterImage>>,
 }

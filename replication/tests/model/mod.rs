@@ -1,6 +1,6 @@
 //! A model of a cluster around the product's rules of replication. The rules (`replication/src/state` and
 //! `replication/cluster/src`) are the real ones; the model has what they leave to others: logs, a network, processes
-//! that come and go, time. Scripts drive it step by step.
+//! that come and go, time. Scripts and the search drive it step by step.
 //!
 //! One partition is enough: the rules know no others.
 
@@ -23,6 +23,7 @@ pub(crate) mod notes;
 pub(crate) mod rules;
 pub(crate) mod serving;
 pub(crate) mod setup;
+pub(crate) mod shared;
 pub(crate) mod show;
 pub(crate) mod step;
 pub(crate) mod telling;

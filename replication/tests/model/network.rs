@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::message::{Body, Channel, Node, Purpose};
 
 /// All messages that were sent and have not arrived, and who cannot reach whom.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Network {
-    in_flight: BTreeMap<Channel, VecDeque<Body>>,
-    cuts: BTreeSet<(Node, Node)>,
+    pub(crate) in_flight: BTreeMap<Channel, VecDeque<Body>>,
+    pub(crate) cuts: BTreeSet<(Node, Node)>,
     last_connection: u32,
     /// Channels on which something was sent since this was last taken.
     sent: Vec<Channel>,

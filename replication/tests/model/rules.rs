@@ -1,4 +1,4 @@
-//! Safety rules that can be switched off, to show that a script would see it if the product lacked one.
+//! Safety rules that can be switched off, to show that the search would see it if the product lacked one.
 //!
 //! The product has no such switches. Whoever drives it here, the model, hands in other arguments or skips a call.
 

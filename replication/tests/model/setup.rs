@@ -30,6 +30,8 @@ pub(crate) struct Setup {
     pub(crate) reports: bool,
     pub(crate) replica_lag_time_max_ms: i64,
     pub(crate) session_timeout_ms: i64,
+    /// `replica.fetch.backoff.ms`.
+    pub(crate) back_off_ms: i64,
     /// How many records a fetch brings at most.
     pub(crate) fetch_records: usize,
     /// Whether the records of an answer are read only when it arrives.
@@ -69,6 +71,7 @@ impl Default for Setup {
             reports: false,
             replica_lag_time_max_ms: 10_000,
             session_timeout_ms: 9_000,
+            back_off_ms: 1_000,
             fetch_records: 100,
             late_reads: false,
             produce_timeout_ms: 30_000,
@@ -118,6 +121,7 @@ impl Setup {
             "reports" => self.reports = switch(value)?,
             "lag-max" => self.replica_lag_time_max_ms = number(value)?,
             "session" => self.session_timeout_ms = number(value)?,
+            "back-off" => self.back_off_ms = number(value)?,
             "fetch-records" => self.fetch_records = number(value)?,
             "late-reads" => self.late_reads = switch(value)?,
             "produce-timeout" => self.produce_timeout_ms = number(value)?,

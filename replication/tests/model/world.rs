@@ -18,25 +18,29 @@ use super::network::Network;
 use super::notes::Notes;
 use super::rules::Rule;
 use super::setup::Setup;
+use super::shared::Shared;
 use super::step::Step;
 
 /// Why a step did nothing.
 pub(crate) type Idle = &'static str;
 
+/// The time at which a cluster begins. No other number is as large, which is how the search recognises a time.
+pub(crate) const START_MS: i64 = 1_000_000_000_000;
+
 /// The cluster.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct World {
-    pub(crate) setup: Setup,
+    pub(crate) setup: Shared<Setup>,
     /// True time.
     pub(crate) now_ms: i64,
-    pub(crate) brokers: BTreeMap<BrokerId, Broker>,
-    pub(crate) controllers: Vec<Controller>,
+    pub(crate) brokers: BTreeMap<BrokerId, Shared<Broker>>,
+    pub(crate) controllers: Vec<Shared<Controller>>,
     /// The controller that can commit, and the term that it was elected in.
     pub(crate) elected: usize,
     pub(crate) term: i32,
-    pub(crate) metadata: MetadataLog,
+    pub(crate) metadata: Shared<MetadataLog>,
     pub(crate) network: Network,
-    pub(crate) history: History,
+    pub(crate) history: Shared<History>,
     pub(crate) notes: Notes,
     /// The safety rule that is switched off.
     pub(crate) off: Option<Rule>,
@@ -45,37 +49,36 @@ pub(crate) struct World {
     pub(crate) may_lose: bool,
     /// Whether an administrator has asked for an unclean election.
     pub(crate) unclean_was_asked: bool,
-    last_value: u32,
-    last_run: u32,
+    /// The value of the record that was produced last.
+    pub(crate) last_value: u32,
 }
 
 impl World {
     /// The cluster of a setup.
     pub(crate) fn new(setup: Setup, off: Option<Rule>) -> Self {
-        let metadata = MetadataLog::new(&setup);
+        let metadata = Shared::new(MetadataLog::new(&setup));
         let mut world = Self {
-            now_ms: 0,
+            now_ms: START_MS,
             brokers: BTreeMap::new(),
             controllers: Vec::new(),
             elected: 1,
             term: 0,
             metadata,
             network: Network::default(),
-            history: History::default(),
+            history: Shared::default(),
             notes: Notes::default(),
             off,
             may_lose: false,
             unclean_was_asked: false,
             last_value: 0,
-            last_run: 0,
-            setup,
+            setup: Shared::new(setup),
         };
         for number in 1..=world.setup.controllers {
-            world.controllers.push(Controller {
+            world.controllers.push(Shared::new(Controller {
                 id: number,
                 image: Arc::clone(world.metadata.latest()),
                 active: None,
-            });
+            }));
         }
         world.elect_controller(1);
         world.commit(1).expect("the first controller is elected");
@@ -110,9 +113,10 @@ impl World {
             metadata_position: 0,
             run: Some(run),
             is_paused: false,
+            restarts: 0,
             unclean_registrations: 0,
         };
-        self.brokers.insert(id, broker);
+        self.brokers.insert(id, Shared::new(broker));
     }
 
     /// A broker and everything around it.
@@ -235,13 +239,12 @@ impl World {
         self.may_lose |= is_lossy && !self.setup.elr;
         match step {
             Step::Start(id) => {
-                self.last_run += 1;
-                let incarnation = incarnation(*id, self.last_run);
                 let (broker, mut around) = self.at(*id)?;
                 if broker.run.is_some() {
                     return Err("it runs already");
                 }
-                broker.start(incarnation, &mut around);
+                broker.restarts += 1;
+                broker.start(incarnation(*id, broker.restarts), &mut around);
             }
             Step::Wipe(id) => {
                 let (broker, _) = self.at(*id)?;

@@ -7,56 +7,10 @@
 //! When a script fails, the difference is printed: `-` was expected, `+` is what happened.
 //! `HIGHWATER_REWRITE_SCRIPTS=1` writes what happened into the files instead: read the difference before it is kept.
 
-mod rules_off;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::invariants::Invariants;
-use crate::model::macros::Line;
-use crate::model::rules::Rule;
-use crate::model::setup::Setup;
-use crate::model::world::World;
-
-/// What an effect is indented by.
-const INDENT: &str = "    ";
-
-/// The script with the effects that its events really have.
-fn run(text: &str, off: Option<Rule>) -> Result<String, String> {
-    let mut setup = Setup::default();
-    let mut world: Option<World> = None;
-    let mut invariants = Invariants::new();
-    let mut out = String::new();
-    for (index, line) in text.lines().enumerate() {
-        if line.starts_with(INDENT) {
-            continue;
-        }
-        out.push_str(line);
-        out.push('\n');
-        let event = line.split('#').next().unwrap_or_default().trim();
-        let failed = |error: String| format!("line {}: {error}", index + 1);
-        if event.is_empty() {
-            continue;
-        }
-        if let Some(settings) = event.strip_prefix("cluster") {
-            setup.read(settings).map_err(failed)?;
-            continue;
-        }
-        if let Some(log) = event.strip_prefix("log ") {
-            setup.read_log(log).map_err(failed)?;
-            continue;
-        }
-        let world = world.get_or_insert_with(|| World::new(setup.clone(), off));
-        let event = Line::parse(event).map_err(failed)?;
-        for effect in world.perform(&event) {
-            out.push_str(INDENT);
-            out.push_str(&effect);
-            out.push('\n');
-        }
-        invariants.check(world).map_err(failed)?;
-    }
-    Ok(out)
-}
+use crate::playback::Playback;
 
 fn scripts(folder: &Path, found: &mut Vec<PathBuf>) {
     let entries = fs::read_dir(folder).expect("the folder of scripts");
@@ -89,8 +43,8 @@ fn every_script_happens_as_it_is_written() {
             .expect("a script of the folder")
             .display();
         let expected = fs::read_to_string(path).expect("a script");
-        let actual = match run(&expected, None) {
-            Ok(actual) => actual,
+        let actual = match Playback::of(&expected, None).finish() {
+            Ok(played) => played.transcript,
             Err(error) => {
                 failures += &format!("{name}: {error}\n");
                 continue;

@@ -1,0 +1,126 @@
+//! Checks that the partition takes writes.
+
+use highwater_replication::state::commit::Acks;
+
+use crate::event::{self, Event};
+use crate::fingerprint::Identified;
+use crate::model::metadata::partition;
+use crate::model::world::World;
+use crate::scope::Scope;
+use crate::shape::Shapes;
+use crate::state::{State, Violation};
+
+/// How often a recovery may wait for a time limit: once for an election, and once for a lagging follower.
+const MAX_TIME_OUTS: usize = 2;
+/// A cluster that still changes after so many rounds of all ordinary events is taken to do so for ever.
+const MAX_ROUNDS: usize = 30;
+
+/// Checks that no leader would refuse `acks=all` now.
+pub(crate) fn check_admits_writes(state: &State) -> Result<(), Violation> {
+    for (id, broker) in &state.world.brokers {
+        if broker
+            .leading()
+            .is_some_and(|leader| !leader.admits_append(Acks::All))
+        {
+            return Err(state.violation(format!("always writable: leader {id} refuses acks=all")));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that, without further faults and without an operator, a new write is acknowledged, the replicas get in sync,
+/// and a reassignment ends.
+pub(crate) fn check_recovers(
+    state: State,
+    scope: &Scope,
+    shapes: &mut Shapes,
+) -> Result<(), Violation> {
+    let last_old_value = state.world.last_value;
+    let mut recovery = Recovery {
+        present: Identified::new(state, None, shapes),
+        scope,
+        shapes,
+    };
+    let mut time_outs = 0;
+    loop {
+        recovery.settle()?;
+        if let Some(leader) = partition(recovery.present.state.world.metadata.latest()).leader {
+            recovery.take(&Event::of(&format!("produce {leader} acks=all")))?;
+            recovery.settle()?;
+        }
+        let state = &recovery.present.state;
+        let Some(wrong) = shortcoming(&state.world, scope, last_old_value) else {
+            return Ok(());
+        };
+        if time_outs == MAX_TIME_OUTS {
+            return Err(state.violation(format!("recovery: {wrong}")));
+        }
+        time_outs += 1;
+        recovery.take(&Event::of("time-out"))?;
+    }
+}
+
+/// What the partition still lacks to have recovered.
+fn shortcoming(world: &World, scope: &Scope, last_old_value: u32) -> Option<String> {
+    let partition = partition(world.metadata.latest());
+    let mut acked = world.history.acked.values();
+    if !acked.any(|record| record.value > last_old_value) {
+        return Some("no write is acknowledged after the faults have stopped".to_owned());
+    }
+    for id in partition
+        .replicas
+        .iter()
+        .filter(|id| !scope.gone.contains(id))
+    {
+        if !partition.isr.contains(id) && !world.setup.observers.contains(id) {
+            return Some(format!("broker {id} does not join the ISR"));
+        }
+        if world.brokers[id].log.high_watermark() < world.history.true_high_watermark() {
+            return Some(format!("the high watermark of broker {id} stays behind"));
+        }
+    }
+    let (adding, removing) = (&partition.adding_replicas, &partition.removing_replicas);
+    let is_over = adding.is_empty() && removing.is_empty();
+    let staying = partition
+        .replicas
+        .iter()
+        .filter(|id| !removing.contains(id));
+    let (gone, present): (Vec<_>, Vec<_>) = staying.partition(|id| scope.gone.contains(id));
+    let needs_gone_broker = gone
+        .iter()
+        .any(|id| adding.contains(id) || present.len() < world.min_isr());
+    (!is_over && !needs_gone_broker).then(|| "the reassignment does not end".to_owned())
+}
+
+struct Recovery<'a> {
+    present: Identified,
+    scope: &'a Scope,
+    shapes: &'a mut Shapes,
+}
+
+impl Recovery<'_> {
+    /// Gives every ordinary event its turn, until none changes anything.
+    fn settle(&mut self) -> Result<(), Violation> {
+        for _ in 0..MAX_ROUNDS {
+            let mut has_changed = false;
+            for event in event::ordinary(&self.present.state.world, self.scope, &[]) {
+                has_changed |= self.take(&event)?;
+            }
+            if !has_changed {
+                return Ok(());
+            }
+        }
+        let wrong = "recovery: the cluster does not come to rest".to_owned();
+        Err(self.present.state.violation(wrong))
+    }
+
+    /// Returns whether the event changed anything.
+    fn take(&mut self, event: &Event) -> Result<bool, Violation> {
+        let Some(next) = self.present.successor(event, self.scope, self.shapes)? else {
+            return Ok(false);
+        };
+        self.present = next;
+        self.present.state.check()?;
+        Ok(true)
+    }
+}

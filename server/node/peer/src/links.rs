@@ -45,6 +45,8 @@ pub(crate) trait Call: Sized + Send + Sync + 'static {
     const VERSIONS: RangeInclusive<i16>;
     /// What the log calls the request.
     const NAME: &str;
+    /// Whether a call without a response is made again. If not, it is worth a round trip to probe an idle connection.
+    const IS_RETRIED: bool = true;
 
     fn key(&self) -> Self::Key;
     /// Whether one entry of a request can stand for this call and an earlier one of its key.
@@ -218,10 +220,18 @@ async fn exchange_one<C: Call>(
             reply.closed().await;
         }
     };
+    let answered = async {
+        if !C::IS_RETRIED {
+            client.live_connection().await?;
+        }
+        client
+            .call_within(C::VERSIONS, |_| C::request(&calls))
+            .await
+    };
     let answered = tokio::select! {
         biased;
         () = abandoned => return false,
-        answered = client.call_within(C::VERSIONS, |_| C::request(&calls)) => answered,
+        answered = answered => answered,
     };
     match answered {
         Ok((_, response)) => {

@@ -38,6 +38,8 @@ pub struct Connection {
     state: Mutex<State>,
     /// Until when the node throttles this connection, and so reads nothing from it (KIP-219).
     muted_until: Mutex<Option<Instant>>,
+    /// When the last response arrived, or else when the connection was made.
+    answered_at: Mutex<Instant>,
 }
 
 impl Connection {
@@ -52,6 +54,7 @@ impl Connection {
             endpoint,
             state: Mutex::new(State::new(stream)),
             muted_until: Mutex::new(None),
+            answered_at: Mutex::new(clock::now()),
         }
     }
 
@@ -75,6 +78,10 @@ impl Connection {
 
     pub(crate) fn muted_until(&self) -> Option<Instant> {
         self.muted_until.lock().filter(|end| *end > clock::now())
+    }
+
+    pub(crate) fn answered_at(&self) -> Instant {
+        *self.answered_at.lock()
     }
 
     /// Sends a request in a version and waits for its response.
@@ -175,7 +182,9 @@ impl Connection {
                 correlation_id,
                 is_done: false,
             };
-            poll_fn(|cx| pending.poll(cx)).await
+            let frame = poll_fn(|cx| pending.poll(cx)).await?;
+            *self.answered_at.lock() = clock::now();
+            Ok(frame)
         };
         self.within_limit(api, pin!(sending)).await
     }

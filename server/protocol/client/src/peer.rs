@@ -136,6 +136,24 @@ impl Client {
         self.session().await.map(PinnedConnection)
     }
 
+    /// A connection that has just answered, for a request that will not be sent twice. A NAT gateway or a load balancer
+    /// drops idle connections without telling either end. So an idle one is probed, and replaced if that fails.
+    ///
+    /// # Errors
+    /// Those of [`connect`](Self::connect).
+    #[doc(hidden)]
+    pub fn live_connection(&self) -> BoxFuture<'_, Result<PinnedConnection, ClientError>> {
+        Box::pin(async move {
+            let session = self.session().await?;
+            if session.is_alive().await? {
+                return Ok(PinnedConnection(session));
+            }
+            // It is not closed: the node may only be slow, and still answer the requests that wait on it.
+            self.current.compare_and_swap(&Some(session), None);
+            self.pinned().await
+        })
+    }
+
     /// Whether there is a connection that the node has not closed.
     pub fn is_connected(&self) -> bool {
         self.open_session().is_some()
@@ -245,15 +263,16 @@ impl Client {
             // Set beforehand, so that an attempt that is cancelled, or whose connection is closed at its first request,
             // is followed by a backoff too.
             attempts.not_before = after(1);
+            let started = clock::now();
             let connected = tokio::select! {
                 biased;
                 connected = self.connect_and_negotiate() => connected,
                 () = self.abandoned.notified() => Err(self.endpoint.connect_error("the node does not answer")),
             };
             match connected {
-                Ok(session) => {
+                Ok(ready) => {
                     attempts.failures = 0;
-                    let session = Arc::new(session);
+                    let session = Arc::new(Session::new(ready, clock::now() - started));
                     self.current.store(Some(Arc::clone(&session)));
                     Ok(session)
                 }
@@ -271,26 +290,25 @@ impl Client {
         })
     }
 
-    async fn connect_and_negotiate(&self) -> Result<Session, ClientError> {
+    async fn connect_and_negotiate(&self) -> Result<Ready, ClientError> {
         let endpoint = &self.endpoint;
         let open = async {
             (self.open().await).map_err(|error| endpoint.connect_error(&error.to_string()))
         };
         let layers = endpoint.config.security.current();
         if !layers.is_plain() {
-            let ready = setup::secured(endpoint, &self.host, &layers, Box::pin(open)).await?;
-            return Ok(Session::new(ready));
+            return setup::secured(endpoint, &self.host, &layers, Box::pin(open)).await;
         }
         let stream = timeout(endpoint.config.connection_setup_timeout, open)
             .await
             .map_err(|_| endpoint.connect_error("no connection in time"))??;
         let connection = Connection::over(stream, endpoint.clone());
         let versions = setup::api_versions(&connection).await?;
-        Ok(Session::new(Ready {
+        Ok(Ready {
             connection,
             versions,
             renew_at: None,
-        }))
+        })
     }
 
     async fn open(&self) -> std::io::Result<Stream> {

@@ -1,6 +1,7 @@
 //! A connection in use, whose login is renewed between its requests (KIP-368).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -9,12 +10,18 @@ use highwater_host::clock::{self, Instant};
 use highwater_host::task;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::task::coop::unconstrained;
-use tokio::time::sleep_until;
+use tokio::time::{sleep_until, timeout};
 
 use crate::connection::Outgoing;
 use crate::login::Login;
 use crate::setup::Ready;
-use crate::{ApiVersionRanges, ClientError, Connection};
+use crate::versions::api_versions_version;
+use crate::{ApiVersionRanges, ClientError, Connection, requests};
+
+/// For so long after a response, a connection is taken to be alive. No gateway drops an idle connection that soon.
+const JUST_ANSWERED: Duration = Duration::from_secs(1);
+/// How much longer than the setup of its connection a probe may take, before a new connection is the quicker way.
+const PROBE_MARGIN: Duration = Duration::from_secs(1);
 
 /// A connection and the versions that its node serves.
 pub(crate) struct Session {
@@ -23,6 +30,8 @@ pub(crate) struct Session {
     /// When to log in again, for a session that began with a lifetime. Requests pass this lock one by one, in the order
     /// in which they came, and none passes during a login.
     renew_at: Option<Arc<Mutex<Option<Instant>>>>,
+    /// How long it took to connect and log in, which is at least two round trips.
+    setup_time: Duration,
 }
 
 /// What became of a request.
@@ -34,12 +43,25 @@ pub(crate) enum Sent {
 }
 
 impl Session {
-    pub(crate) fn new(ready: Ready) -> Self {
+    pub(crate) fn new(ready: Ready, setup_time: Duration) -> Self {
         Self {
             connection: ready.connection,
             versions: ready.versions,
             renew_at: ready.renew_at.map(|at| Arc::new(Mutex::new(Some(at)))),
+            setup_time,
         }
+    }
+
+    /// Whether the node has just answered on this connection, or answers a probe now.
+    pub(crate) async fn is_alive(self: &Arc<Self>) -> Result<bool, ClientError> {
+        if clock::now() < self.connection.answered_at() + JUST_ANSWERED {
+            return Ok(true);
+        }
+        // A refusal of this version is an answer too.
+        let version = api_versions_version(None);
+        let probe = (self.connection).encode(&requests::api_versions(), version, true)?;
+        let answered = timeout(self.setup_time + PROBE_MARGIN, self.send(probe)).await;
+        Ok(matches!(answered, Ok(Sent::Yes(Ok(_)))))
     }
 
     /// Sends a request after those before it, and after a new login if one is due.

@@ -3,6 +3,7 @@
 //!
 //! A change is sent again only if it certainly had no effect: it never left this node, the controller said that it is
 //! not active, or the metadata log went on in a later epoch without a record of the controller that got the change.
+//! A connection that breaks shows none of these, so a change goes only over one that has just answered.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
@@ -98,7 +99,7 @@ impl ControllerChannel {
         let Called { client, changes } = &*called;
         let connected = async {
             let turn = changes.turn.acquire().await;
-            let connection = client.pinned().await?;
+            let connection = client.live_connection().await?;
             let is_fit = !needs_judge || self.judge.has_authorizer(&connection).await?;
             Ok(is_fit.then_some((turn, connection)))
         };

@@ -1,5 +1,7 @@
 //! A channel between controllers that come and go.
 
+mod idle;
+
 use std::future::ready;
 use std::sync::atomic::{AtomicUsize, Ordering};
 

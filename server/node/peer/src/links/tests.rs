@@ -1,8 +1,13 @@
 //! A link to a node whose answers the test decides.
 
+use std::future::ready;
+
 use highwater_client::fake_node::FakeNode;
-use kafka_protocol::messages::{ApiKey, ListTransactionsRequest, ListTransactionsResponse};
-use test_clock::finish;
+use kafka_protocol::messages::api_versions_response::ApiVersion;
+use kafka_protocol::messages::{
+    ApiKey, ApiVersionsResponse, ListTransactionsRequest, ListTransactionsResponse,
+};
+use test_clock::{finish, step_by};
 
 use super::*;
 
@@ -128,4 +133,55 @@ async fn a_lost_connection_fails_only_its_own_calls() {
     let (_node, link, _arrivals) = linked().await;
     assert!(finish("an outcome", call(&link, HANGS_UP)).await.is_err());
     assert_eq!(finish("an outcome", call(&link, 1)).await.unwrap(), [1]);
+}
+
+/// A call that is made only once.
+struct Once;
+
+impl Call for Once {
+    type Request = ListTransactionsRequest;
+    type Key = ();
+    type Outcome = ();
+
+    const VERSIONS: RangeInclusive<i16> = 0..=0;
+    const NAME: &str = "a single call";
+    const IS_RETRIED: bool = false;
+
+    fn key(&self) {}
+
+    fn request(_: &[Self]) -> Self::Request {
+        ListTransactionsRequest::default()
+    }
+
+    fn outcomes(calls: &[Self], _: &ListTransactionsResponse) -> Vec<()> {
+        vec![(); calls.len()]
+    }
+}
+
+#[tokio::test]
+async fn a_call_that_is_not_retried_survives_the_loss_of_an_idle_connection() {
+    const IDLE: Duration = Duration::from_secs(300);
+    step_by(Duration::from_millis(2));
+    let dropped_at = clock::now() + IDLE;
+    let node = FakeNode::raw(move |received| {
+        ready(if received.connection == 0 && clock::now() >= dropped_at {
+            None
+        } else if received.is(ApiKey::ApiVersions) {
+            let served = ApiVersion::default().with_api_key(ApiKey::ListTransactions as i16);
+            received.answer(&ApiVersionsResponse::default().with_api_keys(vec![served]))
+        } else {
+            received.answer(&ListTransactionsResponse::default())
+        })
+    })
+    .await;
+    let client = Client::new(
+        "127.0.0.1",
+        node.port,
+        Arc::new(ClientConfig::named("test")),
+    );
+    client.connect().await.unwrap();
+    tokio::time::advance(IDLE).await;
+    let (reply, outcome) = oneshot::channel();
+    exchange(&client, vec![(Once, reply)]).await;
+    assert_eq!(outcome.await, Ok(()));
 }

@@ -184,6 +184,7 @@ impl Call for LatestCall {
 
     const VERSIONS: RangeInclusive<i16> = 5..=9;
     const NAME: &str = "ListOffsets";
+    const IS_RETRIED: bool = false;
 
     fn key(&self) -> TopicPartition {
         self.0.clone()

@@ -36,6 +36,7 @@ impl Call for EpochsCall {
 
     const VERSIONS: RangeInclusive<i16> = 4..=4;
     const NAME: &str = "OffsetForLeaderEpoch";
+    const IS_RETRIED: bool = false;
 
     fn key(&self) -> TopicPartition {
         self.0.clone()

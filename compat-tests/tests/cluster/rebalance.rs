@@ -27,7 +27,7 @@ fn four_brokers() -> ClusterOptions {
 
 /// Runs one of Highwater's tools, which must succeed, and gives what it printed.
 #[track_caller]
-fn tool(cluster: &Cluster, name: &str, line: &str) -> String {
+pub(crate) fn tool(cluster: &Cluster, name: &str, line: &str) -> String {
     let line = format!("--bootstrap-server {} {line}", cluster.bootstrap());
     let args = Vec::from_iter(line.split_whitespace());
     let run = own_tools::run(name, &args, b"").unwrap();
@@ -136,6 +136,51 @@ fn three_brokers_become_four_and_three_again_under_load() {
                 let reply = cluster.connect(leader).ok()?.call(9, &request).ok()?;
                 (reply.topics[0].partitions[0].offset > last).then_some(())
             });
+        }
+        wait_for_throttles(cluster, &[]);
+    });
+}
+
+#[test]
+fn the_replication_factor_of_a_chosen_topic_goes_up_and_down() {
+    for_each_cluster(&four_brokers(), |cluster| {
+        cluster.create_topic(TOPIC, &[&[1][..]; PARTITIONS as usize], &[]);
+        cluster.create_topic("other", &[&[1], &[1]], &[]);
+        assert_eq!(write(cluster, 0), 0);
+        let rebalance = |line: &str| {
+            let line = format!("--bootstrap-server {} {line}", cluster.bootstrap());
+            own_tools::run("rebalance", &Vec::from_iter(line.split(' ')), b"").unwrap()
+        };
+        let unknown = rebalance("--topic missing --replication-factor 2 --execute");
+        assert_eq!(unknown.status, 1, "{}", unknown.err);
+
+        let raised = rebalance(&format!("--topic {TOPIC} --replication-factor 4 --execute"));
+        assert_eq!((raised.status, raised.err.as_str()), (0, ""));
+        assert!(
+            raised.out.contains("100% 8 of 8 partitions"),
+            "{}",
+            raised.out
+        );
+        wait_for_shares(cluster, [(8, &[2][..]); 4]);
+
+        for execute in ["", " --execute"] {
+            let lowered = rebalance(&format!("--topic {TOPIC} --replication-factor 1{execute}"));
+            assert_eq!(lowered.status, 0, "{}", lowered.err);
+            assert!(
+                lowered.err.contains("min.insync.replicas=2"),
+                "{}",
+                lowered.err
+            );
+            assert!(
+                lowered.out.contains("of 8 partition(s), which copies 0 B"),
+                "{}",
+                lowered.out
+            );
+        }
+        wait_for_shares(cluster, [(2, &[2][..]); 4]);
+        assert_eq!(write(cluster, 0), 1);
+        for index in 0..2 {
+            assert_eq!(cluster.partition(1, "other", index).unwrap().replicas, [1]);
         }
         wait_for_throttles(cluster, &[]);
     });

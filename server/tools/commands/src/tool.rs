@@ -51,7 +51,7 @@ pub enum Tool {
     #[command(display_order = 107)]
     ReassignPartitions(reassign::ReassignPartitionsArguments),
 
-    /// Balance replicas, leaders and bytes across the brokers, or drain a broker
+    /// Balance replicas, leaders and bytes across the brokers, drain a broker, or change a replication factor
     #[command(display_order = 107, name = REBALANCE)]
     Rebalance(rebalance::RebalanceArguments),
 

@@ -156,10 +156,9 @@ async fn start(cluster: &Cluster, moves: &[&Move]) -> Result<()> {
     let wanted = moves
         .iter()
         .map(|it| (it.name.clone(), Some(it.to.clone())));
-    // Unless a move drops an observer, ask the controller to keep the replication factor. It then rejects a move whose
-    // partition's replication factor has changed since the plan was made.
-    let drops_observer = |it: &&Move| it.to.len() < it.under_way.as_ref().unwrap_or(&it.from).len();
-    let may_change_factor = moves.iter().any(drops_observer);
+    // Unless a move is meant to change the replication factor, ask the controller to keep it. It then rejects a move
+    // whose partition's replication factor has changed since the plan was made.
+    let may_change_factor = moves.iter().any(|one| one.changes_factor());
     reassign(
         cluster,
         &wanted.collect(),

@@ -1,4 +1,5 @@
-//! `rebalance`: evens out the replicas, leaders and bytes of the brokers, and empties those that are to leave.
+//! `rebalance`: evens out the replicas, leaders and bytes of the brokers, empties those that are to leave, and changes
+//! the replication factor of topics.
 //!
 //! Apache Kafka has no such script. The tool keeps no local state: a run finds the moves and throttles of an
 //! interrupted run in the cluster.
@@ -18,8 +19,10 @@ use anyhow::Result;
 use clap::Args;
 use highwater_cluster_client::admin::TopicPartition;
 
+use self::plan::FactorChange;
 use self::survey::Survey;
 use crate::cluster_options::ClusterOptions;
+use crate::error::warn;
 use crate::printable::Printable;
 
 /// Options of the tool.
@@ -31,6 +34,19 @@ pub struct RebalanceArguments {
     /// Move all replicas off these brokers
     #[arg(long, value_name = "ID,...", value_delimiter = ',')]
     drain: Vec<i32>,
+
+    /// Give each partition of the chosen topics this many replicas, instead of balancing all topics
+    #[arg(long, value_name = "COUNT", requires = "topic")]
+    replication_factor: Option<NonZeroUsize>,
+
+    /// With --replication-factor: the topics to change, which may be internal ones
+    #[arg(
+        long,
+        value_name = "NAME,...",
+        value_delimiter = ',',
+        requires = "replication_factor"
+    )]
+    topic: Vec<String>,
 
     /// Execute the plan; without this option the plan is only printed
     #[arg(long)]
@@ -71,7 +87,12 @@ impl Move {
 
     /// Whether only the order changes, which the controller does at once.
     fn only_reorders(&self) -> bool {
-        self.under_way.is_none() && self.from.iter().all(|id| self.to.contains(id))
+        self.under_way.is_none() && !self.changes_factor() && self.added().next().is_none()
+    }
+
+    /// Whether the partition ends up with another number of replicas than it would without this move.
+    fn changes_factor(&self) -> bool {
+        self.to.len() != self.under_way.as_ref().unwrap_or(&self.from).len()
     }
 
     fn is_started(&self) -> bool {
@@ -82,8 +103,18 @@ impl Move {
 /// Runs the tool. The progress bar needs the output with its control characters.
 pub(super) async fn run(arguments: RebalanceArguments, raw: &mut dyn Write) -> Result<()> {
     let cluster = arguments.cluster.cluster()?;
-    let survey = survey::survey(&cluster, &arguments.drain).await?;
-    let targets = plan::plan(&survey.brokers, &survey.partitions)?;
+    let mut survey = survey::survey(&cluster, &arguments.drain).await?;
+    let targets = match arguments.replication_factor {
+        Some(factor) => {
+            let change = FactorChange {
+                topics: arguments.topic.iter().cloned().collect(),
+                factor: factor.get(),
+            };
+            survey.choose(&change.topics)?;
+            change.plan(&survey.brokers, &survey.partitions)?
+        }
+        None => plan::plan(&survey.brokers, &survey.partitions)?,
+    };
     let moves = moves(&survey, &targets);
     let printed = print::plan(
         &survey,
@@ -91,13 +122,15 @@ pub(super) async fn run(arguments: RebalanceArguments, raw: &mut dyn Write) -> R
         &moves,
         arguments.execute,
         &mut Printable(raw),
-    );
+    )
+    .and_then(|()| raw.flush());
+    for warning in print::min_isr_warnings(&survey, &targets) {
+        warn(&warning);
+    }
     if !arguments.execute {
         return Ok(printed?);
     }
-    printed
-        .and_then(|()| raw.flush())
-        .map_err(progress::unwritable)?;
+    printed.map_err(progress::unwritable)?;
     execute::execute(&cluster, &arguments, &survey, &moves, raw).await
 }
 
@@ -138,6 +171,19 @@ mod tests {
     fn several_brokers_can_be_drained() {
         let arguments = parse("--drain 4,5 --drain 7").expect("parses");
         assert_eq!(arguments.drain, [4, 5, 7]);
+    }
+
+    #[test]
+    fn a_replication_factor_is_positive_and_needs_topics() {
+        let arguments = parse("--replication-factor 2 --topic a,b --topic c").expect("parses");
+        assert_eq!(arguments.topic, ["a", "b", "c"]);
+        for line in [
+            "--replication-factor 2",
+            "--topic a",
+            "--replication-factor 0 --topic a",
+        ] {
+            assert!(parse(line).is_err(), "{line}");
+        }
     }
 
     #[test]

@@ -31,7 +31,7 @@ pub(super) fn plan(
         table.column("FROM", |it| joined(&it.from));
         table.column("TO", |it| joined(&it.to));
         table.column("COPIES", |it| match it {
-            _ if it.only_reorders() => "nothing".to_owned(),
+            _ if it.under_way.is_none() && it.added().next().is_none() => "nothing".to_owned(),
             _ if it.is_started() => format!("{} (under way)", size(it.bytes_to_copy())),
             _ => size(it.bytes_to_copy()),
         });
@@ -63,12 +63,45 @@ pub(super) fn plan(
     Ok(())
 }
 
+/// A warning for each topic in which the plan changes the number of replicas that can be in sync to less than its
+/// `min.insync.replicas`.
+pub(super) fn min_isr_warnings(survey: &Survey, targets: &[Vec<i32>]) -> Vec<String> {
+    let mut below = BTreeMap::new();
+    for (partition, target) in survey.partitions.iter().zip(targets) {
+        let can_be_in_sync = |id: &&i32| !partition.observers.contains(id);
+        let [before, after] =
+            [&partition.replicas, target].map(|ids| ids.iter().filter(can_be_in_sync).count());
+        let topic = &partition.name.topic;
+        if let Some(&min_isr) = survey.min_isrs.get(topic)
+            && after != before
+            && after < min_isr
+        {
+            below.insert(topic, (after, min_isr));
+        }
+    }
+    let warnings = below.into_iter().map(|(topic, (replicas, min_isr))| {
+        format!(
+            "Warning: {topic} has min.insync.replicas={min_isr}, but will have at most {replicas} in-sync replica(s). \
+             A write with acks=all will need all of them, and be stored on no more."
+        )
+    });
+    warnings.collect()
+}
+
 fn tasks(survey: &Survey, moves: &[Move]) -> Vec<String> {
     let mut tasks = Vec::new();
-    let copies = moves.iter().filter(|it| !it.only_reorders()).count();
+    let bytes_of = |moves: &[&Move]| size(moves.iter().map(|one| one.bytes_to_copy()).sum());
+    let (resized, moved): (Vec<_>, Vec<_>) = moves.iter().partition(|one| one.changes_factor());
+    if !resized.is_empty() {
+        let (partitions, bytes) = (resized.len(), bytes_of(&resized));
+        tasks.push(format!(
+            "change the replication factor of {partitions} partition(s), which copies {bytes}"
+        ));
+    }
+    let copies = moved.iter().filter(|one| !one.only_reorders()).count();
     if copies > 0 {
-        let replicas: usize = moves.iter().map(|it| it.added().count()).sum();
-        let bytes = size(moves.iter().map(Move::bytes_to_copy).sum());
+        let replicas: usize = moved.iter().map(|one| one.added().count()).sum();
+        let bytes = bytes_of(&moved);
         tasks.push(format!(
             "move {replicas} replica(s) of {copies} partition(s), {bytes}"
         ));

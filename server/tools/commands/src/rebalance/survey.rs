@@ -23,6 +23,8 @@ pub(super) const PER_REQUEST: usize = 1000;
 /// The error for a topic that has been deleted meanwhile.
 pub(super) const UNKNOWN_TOPIC: ResponseError = ResponseError::UnknownTopicOrPartition;
 
+const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+
 /// Settings by topic, then by key.
 pub(super) type TopicSettings = BTreeMap<String, BTreeMap<String, String>>;
 
@@ -36,6 +38,8 @@ pub(super) struct Survey {
     pub(super) under_way: BTreeMap<TopicPartition, Reassignment>,
     /// The partitions whose leader is not the preferred replica.
     pub(super) wrongly_led: BTreeSet<TopicPartition>,
+    /// The `min.insync.replicas` that applies to each topic.
+    pub(super) min_isrs: BTreeMap<String, usize>,
     pub(super) leftovers: Leftovers,
     /// Whether a running broker has a rate of an earlier run.
     pub(super) has_leftover_rates: bool,
@@ -107,6 +111,23 @@ fn check_all_are_shown(
 }
 
 impl Survey {
+    /// Leaves the leaders of all but these topics alone. Fails if one of the topics is unknown.
+    pub(super) fn choose(&mut self, topics: &BTreeSet<String>) -> Result<()> {
+        let known = BTreeSet::from_iter(
+            self.partitions
+                .iter()
+                .map(|partition| &partition.name.topic),
+        );
+        for topic in topics {
+            ensure!(
+                known.contains(topic),
+                "Topic '{topic}' does not exist, or you lack the Describe permission on it."
+            );
+        }
+        self.wrongly_led.retain(|name| topics.contains(&name.topic));
+        Ok(())
+    }
+
     fn add_partitions(
         &mut self,
         metadata: &MetadataResponse,
@@ -116,10 +137,11 @@ impl Survey {
     ) {
         for topic in &metadata.topics {
             let topic_name = topic.name.as_ref().map_or("", |name| name.0.as_str());
-            let observers = settings
-                .get(topic_name)
-                .and_then(|it| it.get(OBSERVER_REPLICAS));
-            let observers = parse_observers(observers.map_or("", String::as_str));
+            let setting = |key: &str| Some(settings.get(topic_name)?.get(key)?.trim());
+            let observers = parse_observers(setting(OBSERVER_REPLICAS).unwrap_or_default());
+            if let Some(min_isr) = setting(MIN_INSYNC_REPLICAS).and_then(|text| text.parse().ok()) {
+                self.min_isrs.insert(topic_name.to_owned(), min_isr);
+            }
             for found in &topic.partitions {
                 let name = TopicPartition::new(topic_name, found.partition_index);
                 let mut replicas = Vec::from_iter(found.replica_nodes.iter().map(|id| id.0));
@@ -133,7 +155,10 @@ impl Survey {
                 }
                 let mut offline = found.offline_replicas.iter().map(|id| id.0);
                 let stays = |id| replicas.contains(&id) && !drain.contains(&id);
+                let mut out_of_sync = replicas.clone();
+                out_of_sync.retain(|id| found.isr_nodes.iter().all(|member| member.0 != *id));
                 self.partitions.push(Partition {
+                    out_of_sync,
                     is_offline: leader < 0 || offline.any(stays),
                     bytes: sizes.get(&name).copied().unwrap_or(0),
                     observers: observers.iter().map(|id| id.0).collect(),
@@ -179,9 +204,14 @@ pub(super) fn replica_sizes(
     })
 }
 
-/// The observers and the throttled replicas of those topics that still exist.
+/// The observers, the minimum ISR and the throttled replicas of those topics that still exist.
 pub(super) async fn topic_settings(cluster: &Cluster, topics: &[&str]) -> Result<TopicSettings> {
-    let keys = [OBSERVER_REPLICAS, LEADER_REPLICAS, FOLLOWER_REPLICAS];
+    let keys = [
+        OBSERVER_REPLICAS,
+        MIN_INSYNC_REPLICAS,
+        LEADER_REPLICAS,
+        FOLLOWER_REPLICAS,
+    ];
     let mut settings = TopicSettings::new();
     for some in topics.chunks(PER_REQUEST) {
         let request = requests::describe_configs(ResourceType::Topic as i8, some, Some(&keys));

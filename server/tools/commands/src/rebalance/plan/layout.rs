@@ -29,6 +29,15 @@ impl Role {
     }
 }
 
+/// What may be done to a partition for the sake of balance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Freedom {
+    Full,
+    /// Choosing its leader, where its new replicas go, and which of its in-sync replicas it keeps.
+    NoFurtherCopy,
+    None,
+}
+
 /// The totals of what is placed on one broker.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Totals {
@@ -60,9 +69,10 @@ pub(super) struct Placed<'a> {
     /// Whether the round has spread the voters better over the racks.
     is_wider: bool,
     /// The replicas that observe, without those on drained brokers.
-    observers: Vec<usize>,
+    pub(super) observers: Vec<usize>,
     /// Whether the plan must leave this partition unchanged.
     pub(super) is_fixed: bool,
+    pub(super) freedom: Freedom,
 }
 
 /// The placement of all partitions in the plan so far.
@@ -118,6 +128,7 @@ impl<'a> Layout<'a> {
                 voters,
                 observers,
                 is_fixed,
+                freedom: Freedom::Full,
             });
         }
         let mut random = Rng::with_seed(0);
@@ -235,6 +246,20 @@ impl<'a> Layout<'a> {
             || placed.is_wider && is_as_before()
     }
 
+    /// Whether the partition's [`Freedom`] lets `from` pass its role to `to`.
+    fn is_free(&self, role: Role, partition: usize, from: usize, to: usize) -> bool {
+        let Placed { found, freedom, .. } = &self.partitions[partition];
+        let [from, to] = [from, to].map(|broker| &self.brokers[broker].id);
+        match (freedom, role) {
+            (Freedom::Full, _) | (Freedom::NoFurtherCopy, Role::Leader) => true,
+            (Freedom::NoFurtherCopy, Role::Replica) => {
+                let has_records = found.replicas.contains(to) && !found.out_of_sync.contains(to);
+                has_records || !found.replicas.contains(from)
+            }
+            (Freedom::None, _) => false,
+        }
+    }
+
     /// How the round's number of moves changes if `from` passes its role to the open broker `to`: 1 for a new move, 0
     /// for a redirected move, -1 for an undone move. `None` if the step is not allowed.
     pub(super) fn price(&self, role: Role, partition: usize, from: usize, to: usize) -> Option<i8> {
@@ -244,7 +269,8 @@ impl<'a> Layout<'a> {
             Role::Replica => self.may_take(partition, to) && self.keeps_racks(partition, from, to),
         };
         let is_new = |broker| i8::from(!role.among(&placed.original).contains(&broker));
-        (is_allowed && !placed.is_fixed).then(|| is_new(to) - is_new(from))
+        (is_allowed && !placed.is_fixed && self.is_free(role, partition, from, to))
+            .then(|| is_new(to) - is_new(from))
     }
 
     /// Passes the role from broker `from` to broker `to`. Passing it back restores the layout.
@@ -265,6 +291,21 @@ impl<'a> Layout<'a> {
                 [&placed.voters, &placed.original].map(|it| self.crowding(it.iter().copied()));
             self.partitions[partition].is_wider = now < before;
         }
+        self.count(partition, 1);
+    }
+
+    pub(super) fn add_voter(&mut self, partition: usize, broker: usize) {
+        self.count(partition, -1);
+        self.partitions[partition].voters.push(broker);
+        self.held[broker].insert(partition);
+        self.count(partition, 1);
+    }
+
+    pub(super) fn remove_voter(&mut self, partition: usize, broker: usize) {
+        self.count(partition, -1);
+        let voters = &mut self.partitions[partition].voters;
+        voters.retain(|voter| *voter != broker);
+        self.held[broker].remove(&partition);
         self.count(partition, 1);
     }
 
@@ -292,6 +333,7 @@ impl<'a> Layout<'a> {
             // A change in the order of the followers alone is not worth a reassignment.
             let leader = found.iter().find(|id| !placed.found.observers.contains(id));
             let is_same = leader.is_none_or(|id| replicas.first() == Some(id))
+                && found.len() == replicas.len()
                 && found.iter().all(|id| replicas.contains(id));
             targets[placed.position] = if is_same { found.clone() } else { replicas };
         }

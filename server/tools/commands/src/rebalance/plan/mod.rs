@@ -6,6 +6,7 @@
 
 mod counts;
 mod exchanges;
+mod factor;
 mod layout;
 mod steps;
 #[cfg(test)]
@@ -16,6 +17,7 @@ use std::cmp::Reverse;
 use anyhow::{Context as _, Result, ensure};
 use highwater_cluster_client::admin::TopicPartition;
 
+pub(super) use self::factor::FactorChange;
 use self::layout::{Layout, Role};
 
 /// What a plan may do with a broker.
@@ -47,6 +49,8 @@ pub(super) struct Partition {
     pub(super) replicas: Vec<i32>,
     /// The brokers on which replicas of this topic are observers. A plan neither adds nor moves an observer.
     pub(super) observers: Vec<i32>,
+    /// The replicas that are not in the ISR.
+    pub(super) out_of_sync: Vec<i32>,
     /// The size of one replica.
     pub(super) bytes: u64,
     /// Whether the partition has no leader or has an offline replica, so that a reassignment would never finish.

@@ -1,5 +1,7 @@
 //! Properties of plans for drawn clusters, and the cases that a plan refuses.
 
+mod factor;
+
 use std::collections::BTreeSet;
 
 use fastrand::Rng;
@@ -23,6 +25,7 @@ fn partition(topic: &str, index: usize, replicas: &[i32], bytes: u64) -> Partiti
         name: TopicPartition::new(topic, index as i32),
         replicas: replicas.to_vec(),
         observers: Vec::new(),
+        out_of_sync: Vec::new(),
         bytes,
         is_offline: false,
     }

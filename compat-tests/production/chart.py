@@ -208,6 +208,10 @@ def from_one_broker_to_three(release: Release) -> None:
         return next(line for line in lines if line.startswith("CurrentVoters")).count('"id"')
 
     release.until("three controllers vote", lambda: voters() == 3)
+    release.until(
+        "the committed offsets have three replicas",
+        lambda: "ReplicationFactor: 3" in release.tool("topics --describe --topic __consumer_offsets"),
+    )
     assert [message.value() for message in read(release.client, "t")] == [b"first"]
     release.stop()
 

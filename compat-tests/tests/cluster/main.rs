@@ -25,6 +25,7 @@ mod in_flight;
 mod isr_proposals;
 mod librdkafka;
 mod lost_markers;
+mod lowered_topics;
 mod markers;
 mod memory;
 mod metrics;

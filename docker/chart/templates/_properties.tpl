@@ -77,8 +77,14 @@
 {{- end }}
 
 {{- $settings = mergeOverwrite $settings (deepCopy (.config | default dict)) $fixed }}
+{{- /* Without these settings, a single broker lowers its internal topics itself, and they grow with the cluster. */}}
+{{- range $key := keys $settings }}
+{{- if and (eq $voterCount 1) (regexMatch "\\.(topic|log)\\.(replication\\.factor|min\\.isr)$" $key) (gt (int (get $settings $key)) 1) }}
+  {{- $_ := unset $settings $key }}
+{{- end }}
+{{- end }}
 {{- range $key, $value := $settings }}
-{{- if and (eq $voterCount 1) (regexMatch "(\\.replication\\.factor|\\.min\\.isr|^min\\.insync\\.replicas)$" $key) (gt (int $value) 1) }}
+{{- if and (eq $voterCount 1) (regexMatch "(\\.replication\\.factor|^min\\.insync\\.replicas)$" $key) (gt (int $value) 1) }}
   {{- $value = 1 }}
 {{- end }}
 {{- /* Helm would print a million as 1e+06. */}}

@@ -4,6 +4,7 @@
 
 use super::error::{ClusterError, check_record_count};
 use super::image::{ClusterImage, ConfigMap, ConfigResource, ResourceType};
+use super::lowered::keep_min_isr;
 use super::observers::become_observers;
 use super::records::{ClearElrRecord, ConfigRecord, MetadataRecord, PartitionChangeRecord};
 use super::topic_rules::{MIN_INSYNC_REPLICAS, OBSERVER_REPLICAS, parse_observers};
@@ -174,6 +175,9 @@ fn validated_records(
     let mut records = Vec::with_capacity(changes.len());
     let (mut min_isr_changed, mut observers_changed) = (false, false);
     for (key, value) in changes {
+        if key == MIN_INSYNC_REPLICAS && resource.resource_type == ResourceType::Topic {
+            records.extend(keep_min_isr(image, &resource.name));
+        }
         // A broker reloads what a record names, so it gets one even for the value that it has (KAFKA-14136).
         if previous.get(&key) == value.as_ref() && resource.resource_type != ResourceType::Broker {
             continue;

@@ -70,6 +70,8 @@ pub mod liveness;
 mod load;
 pub mod log_ends;
 pub mod lone_broker;
+#[doc(hidden)]
+pub mod lowered;
 mod merge;
 mod most_complete;
 mod observers;

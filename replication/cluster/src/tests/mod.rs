@@ -18,6 +18,7 @@ mod feature_migration;
 mod features;
 mod liveness;
 mod lone_broker;
+mod lowered;
 mod model;
 mod observers;
 mod placement;

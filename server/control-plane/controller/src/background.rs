@@ -1,8 +1,8 @@
 //! The active controller's background work. A node that is not active does none of it.
 //!
 //! It fences silent brokers, moves leadership back to preferred replicas, elects unclean leaders where a topic allows
-//! it, and elects the most complete replica where all have crashed. It also removes expired delegation tokens, and
-//! finalizes new features after an upgrade.
+//! it, and elects the most complete replica where all have crashed. It also removes expired delegation tokens,
+//! finalizes new features after an upgrade, and adds the replicas that a topic lacks because brokers were missing.
 //!
 //! # Broker liveness
 //! The rules are in [`highwater_replication::cluster::liveness`]; this module feeds them and writes their result. A
@@ -42,6 +42,7 @@ use crate::election_log;
 use crate::error::log_failure;
 use crate::features::supported_features;
 use crate::handle::{ControllerHandle, Decision};
+use crate::lowered_topics::raise_lowered_topics;
 use crate::process_probe::processes_gone;
 use crate::scram_notes::provide_salt_secret;
 
@@ -84,6 +85,8 @@ impl ControllerBackground {
         tasks.spawn(task::boxed(work.clone().recover_partitions()));
         tasks.spawn(task::boxed(work.clone().finalize_features()));
         tasks.spawn(task::boxed(provide_salt_secret(controller.clone())));
+        let raising = raise_lowered_topics(controller.clone(), Arc::clone(config));
+        tasks.spawn(task::boxed(raising));
         if current.auto_leader_rebalance_enable {
             let seconds = current.leader_imbalance_check_interval_seconds;
             tasks.spawn(task::boxed(every(millis(seconds.saturating_mul(1000)), {

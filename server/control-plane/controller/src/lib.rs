@@ -47,6 +47,7 @@ mod initial_controllers;
 mod initial_credentials;
 mod initial_features;
 mod log_end_reports;
+mod lowered_topics;
 mod network_threads;
 mod process_probe;
 mod publishing;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use highwater_config::{DynamicConfig, InitialTopic};
 use highwater_host::{clock, task};
 use highwater_metadata::MetadataPublisher;
+use highwater_replication::cluster::lowered::{WANTED_TAG, Wanted};
 use highwater_wire::kafka_names::error_text;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -294,10 +295,16 @@ impl AutoTopicCreation {
                 tracing::warn!(
                     "{}",
                     entry.refusal(format!(
-                        "a client has requested the topic, so it is created now with only {brokers} replica(s)"
+                        "a client has requested the topic, so it is created now with only {brokers} replica(s), \
+                         and gets the others when more brokers join"
                     ))
                 );
+                let wanted = Wanted {
+                    replicas: entry.replicas.unsigned_abs().into(),
+                    min_isr: 1,
+                };
                 entry.replicas = brokers;
+                return lowered_from(creatable(&entry), wanted);
             }
             return creatable(&entry);
         }
@@ -312,6 +319,10 @@ impl AutoTopicCreation {
             (Some(factor), _) => factor,
             (None, Some(cluster)) => cluster.replication_factor(&config).await,
             (None, None) => 1,
+        };
+        let topic = match internal.wanted_beyond(&self.config, factor) {
+            Some(wanted) => lowered_from(topic, wanted),
+            None => topic,
         };
         let configs = internal.configs(&self.config, factor).into_iter();
         let configs = configs.map(|(key, value)| {
@@ -359,6 +370,11 @@ pub fn creatable(topic: &InitialTopic) -> CreatableTopic {
         .with_num_partitions(topic.partitions)
         .with_replication_factor(topic.replicas)
         .with_configs(configs.collect())
+}
+
+/// Asks the controller to raise `topic` to what is `wanted` when there are enough brokers.
+fn lowered_from(topic: CreatableTopic, wanted: Wanted) -> CreatableTopic {
+    topic.with_unknown_tagged_field(WANTED_TAG, wanted.to_string().into())
 }
 
 /// Why a topic is not there; `None` when it is.

@@ -8,12 +8,13 @@ use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_host::clock;
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::lowered::{Wanted, is_lowered};
 use highwater_replication::cluster::topic_name::{
     GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
 use tokio::time::{Instant, timeout_at};
 
-/// Kafka's default. A cluster with fewer brokers gets one replica on each.
+/// Kafka's default. A cluster with fewer brokers gets one replica on each, and the others as it grows.
 const DEFAULT_REPLICATION_FACTOR: usize = 3;
 /// Brokers that were started together have registered within this time.
 const STARTUP_WINDOW: Duration = Duration::from_secs(5);
@@ -80,6 +81,22 @@ impl InternalTopic {
             ),
         };
         config.is_set_at_start(key).then_some(factor)
+    }
+
+    /// What the topic is to get later, if it gets only `factor` replicas for lack of brokers.
+    pub(super) fn wanted_beyond(self, config: &DynamicConfig, factor: i16) -> Option<Wanted> {
+        let full_factor = DEFAULT_REPLICATION_FACTOR as i16;
+        if factor >= full_factor || self.configured_factor(config).is_some() {
+            return None;
+        }
+        let configs = self.configs(config, full_factor);
+        let min_isr = configs
+            .iter()
+            .find(|(key, _)| *key == "min.insync.replicas");
+        Some(Wanted {
+            replicas: DEFAULT_REPLICATION_FACTOR,
+            min_isr: min_isr.and_then(|(_, text)| text.parse().ok()).unwrap_or(1),
+        })
     }
 
     /// The keys of a broker that are copied into the topic's configuration when it is created, each with its name there.
@@ -212,13 +229,15 @@ impl ClusterSize {
             // A smaller cluster is no error.
             let _ = timeout_at(self.started + STARTUP_WINDOW, complete).await;
         }
-        // Stopped and cordoned brokers count: that may last minutes, and a lower replication factor lasts for ever.
+        // Stopped and cordoned brokers count: they are expected back, and a controller of Apache Kafka or of an
+        // earlier release never raises a replication factor.
         let brokers = self.metadata.image().brokers().len();
         brokers.clamp(1, DEFAULT_REPLICATION_FACTOR) as i16
     }
 }
 
-/// Warns when a topic has fewer replicas than it would be created with: now, and again when the cluster has grown.
+/// Warns when a topic has fewer replicas than it would be created with, and the controller will not add them: now, and
+/// again when the cluster has grown.
 pub fn warn_of_too_few_replicas(
     config: &DynamicConfig,
     image: &ClusterImage,
@@ -251,6 +270,7 @@ fn replica_check(topic: InternalTopic, config: &DynamicConfig) -> impl Fn(&Clust
         let wanted = factor.min(image.brokers().len());
         let partitions = image
             .topic(name)
+            .filter(|topic| !is_lowered(image, topic.id))
             .into_iter()
             .flat_map(|topic| &topic.partitions);
         if let Some(replicas) = partitions.map(|partition| partition.replicas.len()).min()
@@ -259,8 +279,8 @@ fn replica_check(topic: InternalTopic, config: &DynamicConfig) -> impl Fn(&Clust
         {
             tracing::warn!(
                 "{name} has replication factor {replicas}, too few replicas for this cluster: {risk} if a disk \
-                 fails. Give each of its partitions {wanted} replicas with: highwater reassign-partitions \
-                 --bootstrap-server HOST:PORT --reassignment-json-file FILE --execute"
+                 fails. Add replicas with: highwater rebalance --bootstrap-server HOST:PORT --topic {name} \
+                 --replication-factor {wanted} --execute"
             );
         }
     }

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use highwater_authorizer::{Purpose, Resource};
 use highwater_controller::{ServerConfigRules, topic_defaults};
 use highwater_diagnosis::About;
-use highwater_network::RequestContext;
+use highwater_network::{ListenerKind, RequestContext};
 use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics_within};
+use highwater_replication::cluster::lowered::{WANTED_TAG, Wanted};
 use highwater_replication::cluster::{ClusterImage, ConfigMap, topic_name};
 use highwater_storage::TopicId;
 use kafka_protocol::ResponseError;
@@ -54,10 +55,17 @@ pub(super) async fn handle(
     let defaults = topic_defaults(&part.config.current());
     let rules = ServerConfigRules::new(part.config.clone());
     let mut admit = mutation_quota::admitter(ctx, QUOTA_REFUSALS_FROM);
+    let lowered = lowered_topics(ctx, request);
     let submitted = submit_within(part, request.timeout_ms, move |image| {
         let new_id = &mut TopicId::random;
-        let decided = create_topics_within(image, &requested, defaults, &rules, new_id, &mut admit);
-        unless_validating(validate_only, decided)
+        let (mut records, results) =
+            create_topics_within(image, &requested, defaults, &rules, new_id, &mut admit)?;
+        for (name, result) in &results {
+            if let (Some(wanted), Ok(created)) = (lowered.get(name), result) {
+                records.push(wanted.note(created));
+            }
+        }
+        unless_validating(validate_only, Ok((records, results)))
     });
     let results = submitted.await?;
     let names = results.iter().map(|(name, _)| &**name);
@@ -92,6 +100,20 @@ pub(super) async fn handle(
     Ok(CreateTopicsResponse::default()
         .with_throttle_time_ms(throttle_ms)
         .with_topics(responses.chain(denied).collect()))
+}
+
+/// The topics for which a broker would ask for more replicas if there were more brokers. A client's request has none,
+/// whether it was forwarded or not.
+fn lowered_topics(ctx: &RequestContext, request: &CreateTopicsRequest) -> HashMap<String, Wanted> {
+    if ctx.listener.kind != ListenerKind::Controller || ctx.not_controller.is_some() {
+        return HashMap::new();
+    }
+    let lowered = request.topics.iter().filter_map(|topic| {
+        let field = topic.unknown_tagged_fields.get(&WANTED_TAG)?;
+        let wanted = Wanted::parse(std::str::from_utf8(field).ok()?)?;
+        Some((topic.name.to_string(), wanted))
+    });
+    lowered.collect()
 }
 
 fn new_topic(topic: &CreatableTopic) -> NewTopic {

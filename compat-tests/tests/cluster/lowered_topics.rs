@@ -1,0 +1,146 @@
+//! Topics that got fewer replicas for lack of brokers. Apache Kafka waits for the brokers, so it is not compared.
+
+use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_stopped_highwater_cluster};
+use compat_tests::process::{eventually, free_port};
+use compat_tests::raw::{code, topic_name};
+use kafka_protocol::messages::MetadataRequest;
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+
+use crate::rebalance::tool;
+use crate::support::set_topic_config;
+
+const OFFSETS: &str = "__consumer_offsets";
+const TRANSACTIONS: &str = "__transaction_state";
+const SHARE_STATE: &str = "__share_group_state";
+const SCHEMAS: &str = "_schemas";
+
+/// Three brokers without replication settings for the internal topics. Broker 1 runs a schema registry.
+fn options() -> ClusterOptions {
+    let registry = format!("127.0.0.1:{}", free_port().unwrap());
+    ClusterOptions::new()
+        .unset("min.insync.replicas")
+        .unset("offsets.topic.replication.factor")
+        .unset("transaction.state.log.replication.factor")
+        .unset("transaction.state.log.min.isr")
+        .unset("share.coordinator.state.topic.replication.factor")
+        .unset("share.coordinator.state.topic.min.isr")
+        .set_on(1, "schema.registry.listeners", registry)
+}
+
+fn start(cluster: &mut Cluster, nodes: &[i32]) {
+    for id in nodes {
+        cluster.spawn(*id).unwrap();
+    }
+    for id in nodes {
+        cluster.wait_until_ready(*id, &[*id]).unwrap();
+    }
+}
+
+/// Has broker 1 create a topic on demand, and returns its replication factor.
+fn ask_for(cluster: &Cluster, topic: &str) -> usize {
+    let asked = MetadataRequestTopic::default().with_name(Some(topic_name(topic)));
+    let request = MetadataRequest::default().with_topics(Some(vec![asked]));
+    eventually(Cluster::PATIENCE, topic, || {
+        let reply = cluster.connect(1).unwrap().call(12, &request).unwrap();
+        let found = &reply.topics[0];
+        (found.error_code == code::NONE).then(|| found.partitions[0].replica_nodes.len())
+    })
+}
+
+#[track_caller]
+fn wait_for_isr(cluster: &Cluster, topic: &str, isr: &[i32]) {
+    cluster.wait_for_partition(topic, 0, "more replicas", |view| view.isr == isr);
+}
+
+fn has_min_isr(cluster: &Cluster, topic: &str, min_isr: usize) -> bool {
+    let settings = tool(cluster, "configs", &format!("--describe --topic {topic}"));
+    settings.contains(&format!(" min.insync.replicas={min_isr} "))
+}
+
+#[test]
+fn internal_topics_grow_with_the_cluster_across_a_restart_and_a_change_of_controller() {
+    let topics = [OFFSETS, TRANSACTIONS, SHARE_STATE, SCHEMAS];
+    let shape = Shape::Separate {
+        controllers: 3,
+        brokers: 3,
+    };
+    for_stopped_highwater_cluster(&options().shape(shape), |cluster| {
+        let first = [shape.controllers(), vec![1]].concat();
+        start(cluster, &first);
+        assert_eq!(topics.map(|topic| ask_for(cluster, topic)), [1; 4]);
+        for id in first.iter().rev() {
+            cluster.stop(*id).unwrap();
+        }
+        start(cluster, &first);
+        start(cluster, &[2]);
+        for topic in topics {
+            wait_for_isr(cluster, topic, &[1, 2]);
+        }
+        cluster.kill(cluster.quorum(1).unwrap().leader).unwrap();
+        start(cluster, &[3]);
+        for topic in topics {
+            wait_for_isr(cluster, topic, &[1, 2, 3]);
+        }
+        for topic in [TRANSACTIONS, SHARE_STATE, SCHEMAS] {
+            eventually(Cluster::PATIENCE, "a higher minimum", || {
+                has_min_isr(cluster, topic, 2).then_some(())
+            });
+        }
+        assert!(!cluster.node(1).unwrap().log().contains("too few replicas"));
+    });
+}
+
+#[test]
+fn what_a_user_has_chosen_stays_when_the_cluster_grows() {
+    let options = options().set("share.coordinator.state.topic.replication.factor", 1);
+    for_stopped_highwater_cluster(&options, |cluster| {
+        start(cluster, &[1, 2]);
+        let topics = [OFFSETS, TRANSACTIONS, SHARE_STATE, SCHEMAS];
+        assert_eq!(topics.map(|topic| ask_for(cluster, topic)), [2, 2, 1, 2]);
+        set_topic_config(cluster, SCHEMAS, "min.insync.replicas", "1");
+        let line = format!("--topic {OFFSETS} --replication-factor 1 --execute");
+        tool(cluster, "rebalance", &line);
+        for id in [1, 2] {
+            cluster.kill(id).unwrap();
+        }
+        for id in [1, 2, 3] {
+            cluster
+                .set_property(id, "transaction.state.log.replication.factor", 2)
+                .unwrap();
+        }
+        start(cluster, &[1, 2, 3]);
+        wait_for_isr(cluster, SCHEMAS, &[1, 2, 3]);
+        assert!(has_min_isr(cluster, SCHEMAS, 1));
+        assert!(has_min_isr(cluster, TRANSACTIONS, 1));
+        assert_eq!(topics.map(|topic| ask_for(cluster, topic)), [1, 2, 1, 3]);
+    });
+}
+
+#[test]
+fn an_optional_topic_that_a_client_needed_early_gets_its_replicas_later() {
+    let options = ClusterOptions::new()
+        .shape(Shape::Combined(2))
+        .set("create.topics", "?orders:1:2");
+    for_stopped_highwater_cluster(&options, |cluster| {
+        // Node 1 is the only controller, so it soon stops waiting for other brokers.
+        let voters = format!("1@{}", cluster.controller_address(1).unwrap());
+        for id in [1, 2] {
+            cluster
+                .set_property(id, "controller.quorum.voters", &voters)
+                .unwrap();
+        }
+        cluster.set_property(2, "process.roles", "broker").unwrap();
+        for key in ["listeners", "advertised.listeners"] {
+            let all = cluster.node(2).unwrap().property(key).unwrap();
+            let of_broker = all
+                .split(',')
+                .filter(|listener| !listener.starts_with("CONTROLLER"));
+            let of_broker = Vec::from_iter(of_broker).join(",");
+            cluster.set_property(2, key, of_broker).unwrap();
+        }
+        start(cluster, &[1]);
+        assert_eq!(ask_for(cluster, "orders"), 1);
+        start(cluster, &[2]);
+        wait_for_isr(cluster, "orders", &[1, 2]);
+    });
+}

@@ -1,0 +1,90 @@
+//! The active controller's task that raises what was lowered in a topic for lack of brokers. The rules are in
+//! [`highwater_replication::cluster::lowered`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use highwater_config::DynamicConfig;
+use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::lowered::{Raised, Step, Wanted, next_step};
+use highwater_replication::cluster::topic_name::{
+    GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
+};
+use tokio::time::sleep;
+
+use crate::config_rules::replication_defaults;
+use crate::error::log_failure;
+use crate::handle::{ControllerHandle, Decision};
+
+/// How soon a step that could not be committed is tried again, if the metadata does not change.
+const RETRY_BACKOFF: Duration = Duration::from_secs(1);
+
+/// Commits each step as it becomes due. Runs until the controller stops.
+pub(crate) async fn raise_lowered_topics(controller: ControllerHandle, config: Arc<DynamicConfig>) {
+    let mut published = controller.committed().published_offset();
+    loop {
+        let is_due = due_step(&controller.committed().image(), &config).is_some();
+        if is_due && controller.is_active() {
+            commit_step(&controller, Arc::clone(&config)).await;
+        }
+        tokio::select! {
+            biased;
+            Ok(()) = published.changed() => {}
+            () = sleep(RETRY_BACKOFF), if is_due => {}
+            else => return,
+        }
+    }
+}
+
+async fn commit_step(controller: &ControllerHandle, config: Arc<DynamicConfig>) {
+    let committed = controller.commit(move |image, _| {
+        let step = due_step(image, &config).unwrap_or_default();
+        Decision {
+            records: step.records,
+            response: step.raised,
+        }
+    });
+    match committed.await {
+        Ok(Some(Raised::Replicas { topic, replicas })) => tracing::info!(
+            %topic,
+            replicas,
+            "adding replicas to a topic that was created when the cluster had too few brokers"
+        ),
+        Ok(Some(Raised::MinIsr { topic, min_isr })) => tracing::info!(
+            %topic,
+            min_isr,
+            "raised min.insync.replicas of a topic that now has all its replicas"
+        ),
+        Ok(None) => {}
+        Err(error) => log_failure("adding replicas to a topic", &error),
+    }
+}
+
+fn due_step(image: &ClusterImage, config: &DynamicConfig) -> Option<Step> {
+    let defaults = replication_defaults(&config.current());
+    next_step(image, &defaults, &|topic, wanted| {
+        within_settings(config, topic, wanted)
+    })
+}
+
+/// Limits `wanted` to what a user has set for an internal topic since its creation. These are settings of brokers, and
+/// mean nothing on a node that is only a controller.
+fn within_settings(config: &DynamicConfig, topic: &str, wanted: Wanted) -> Wanted {
+    let prefix = match topic {
+        _ if !config.current().quorum.roles.broker => return wanted,
+        GROUP_METADATA_TOPIC | "_schemas" => "offsets.topic",
+        TRANSACTION_STATE_TOPIC => "transaction.state.log",
+        SHARE_GROUP_STATE_TOPIC => "share.coordinator.state.topic",
+        _ => return wanted,
+    };
+    let entries = config.static_config().entries();
+    let limited = |suffix: &str, value: usize| {
+        let setting = entries.get(&format!("{prefix}.{suffix}"));
+        let limit = setting.and_then(|text| text.trim().parse().ok());
+        limit.map_or(value, |limit| value.min(limit))
+    };
+    Wanted {
+        replicas: limited("replication.factor", wanted.replicas),
+        min_isr: limited("min.isr", wanted.min_isr),
+    }
+}

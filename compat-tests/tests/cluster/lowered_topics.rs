@@ -27,6 +27,21 @@ fn options() -> ClusterOptions {
         .set_on(1, "schema.registry.listeners", registry)
 }
 
+/// Lets node 1 of a stopped cluster of combined nodes run without the others.
+fn make_node_1_the_only_controller(cluster: &mut Cluster) {
+    let voters = format!("1@{}", cluster.controller_address(1).unwrap());
+    for id in cluster.shape().brokers() {
+        cluster
+            .set_property(id, "controller.quorum.voters", &voters)
+            .unwrap();
+        if id != 1 {
+            let listener = format!("PLAINTEXT://{}", cluster.address(id).unwrap());
+            cluster.set_property(id, "listeners", listener).unwrap();
+            cluster.set_property(id, "process.roles", "broker").unwrap();
+        }
+    }
+}
+
 fn start(cluster: &mut Cluster, nodes: &[i32]) {
     for id in nodes {
         cluster.spawn(*id).unwrap();
@@ -94,6 +109,7 @@ fn internal_topics_grow_with_the_cluster_across_a_restart_and_a_change_of_contro
 fn what_a_user_has_chosen_stays_when_the_cluster_grows() {
     let options = options().set("share.coordinator.state.topic.replication.factor", 1);
     for_stopped_highwater_cluster(&options, |cluster| {
+        make_node_1_the_only_controller(cluster);
         start(cluster, &[1, 2]);
         let topics = [OFFSETS, TRANSACTIONS, SHARE_STATE, SCHEMAS];
         assert_eq!(topics.map(|topic| ask_for(cluster, topic)), [2, 2, 1, 2]);
@@ -122,22 +138,7 @@ fn an_optional_topic_that_a_client_needed_early_gets_its_replicas_later() {
         .shape(Shape::Combined(2))
         .set("create.topics", "?orders:1:2");
     for_stopped_highwater_cluster(&options, |cluster| {
-        // Node 1 is the only controller, so it soon stops waiting for other brokers.
-        let voters = format!("1@{}", cluster.controller_address(1).unwrap());
-        for id in [1, 2] {
-            cluster
-                .set_property(id, "controller.quorum.voters", &voters)
-                .unwrap();
-        }
-        cluster.set_property(2, "process.roles", "broker").unwrap();
-        for key in ["listeners", "advertised.listeners"] {
-            let all = cluster.node(2).unwrap().property(key).unwrap();
-            let of_broker = all
-                .split(',')
-                .filter(|listener| !listener.starts_with("CONTROLLER"));
-            let of_broker = Vec::from_iter(of_broker).join(",");
-            cluster.set_property(2, key, of_broker).unwrap();
-        }
+        make_node_1_the_only_controller(cluster);
         start(cluster, &[1]);
         assert_eq!(ask_for(cluster, "orders"), 1);
         start(cluster, &[2]);

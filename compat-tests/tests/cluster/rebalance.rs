@@ -162,6 +162,9 @@ fn the_replication_factor_of_a_chosen_topic_goes_up_and_down() {
             raised.out
         );
         wait_for_shares(cluster, [(8, &[2][..]); 4]);
+        for index in 0..PARTITIONS {
+            cluster.wait_for_partition(TOPIC, index, "all are in sync", |view| view.isr.len() == 4);
+        }
 
         for execute in ["", " --execute"] {
             let lowered = rebalance(&format!("--topic {TOPIC} --replication-factor 1{execute}"));

@@ -40,6 +40,8 @@ struct State {
     deaths: BTreeMap<i32, u32>,
     /// The directions that were cut when their sender died, each with the number of its earlier deaths.
     cut_at_death: BTreeSet<(Direction, u32)>,
+    /// How often all connections were forgotten.
+    generation: u32,
     /// Whether a cut link has ever held something back.
     #[cfg(test)]
     has_held_back: bool,
@@ -177,6 +179,11 @@ impl Network {
         }
     }
 
+    /// Ends each present connection at its next use, as a NAT gateway does that has forgotten it.
+    pub fn forget_connections(&self) {
+        self.shared.lock().generation += 1;
+    }
+
     /// Makes all links whole and quick again.
     pub fn heal(&self) {
         self.shared.lock().links.clear();
@@ -278,9 +285,13 @@ impl Pipe {
         let Ok(mut arriving) = self.arriving(&from) else {
             return;
         };
+        let generation = self.shared.lock().generation;
         let mut piece = vec![0; 16 << 10];
         loop {
             let read = arriving.read(&mut piece).unwrap_or(0);
+            if self.shared.lock().generation != generation {
+                break;
+            }
             let Some(link) = self.wait_until_whole() else {
                 break;
             };

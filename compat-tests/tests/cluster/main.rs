@@ -21,6 +21,7 @@ mod following;
 mod group_coordinator;
 mod harness;
 mod holes;
+mod idle_connections;
 mod in_flight;
 mod isr_proposals;
 mod librdkafka;

@@ -41,6 +41,8 @@ pub(crate) struct Caller<'a> {
     ctx: RequestContext,
     peers: &'a Peers,
     timeout: Duration,
+    /// Whether an idle connection is probed before a request. The overview has no time for that, and is asked for again.
+    probes: bool,
 }
 
 impl<'a> Caller<'a> {
@@ -61,6 +63,7 @@ impl<'a> Caller<'a> {
             ctx,
             peers: &console.overview_peers,
             timeout: OVERVIEW_TIMEOUT,
+            probes: false,
         }
     }
 
@@ -69,6 +72,7 @@ impl<'a> Caller<'a> {
         let principal = console.node.config.static_config().console_principal();
         let mut caller = Caller {
             peers: &console.action_peers,
+            probes: true,
             timeout: ACTION_TIMEOUT,
             ..Self::of_node(console)
         };
@@ -98,6 +102,7 @@ impl<'a> Caller<'a> {
     pub(crate) fn for_reports(console: &'a Shared) -> Self {
         Caller {
             peers: &console.report_peers,
+            probes: true,
             timeout: ACTION_TIMEOUT,
             ..Self::of_node(console)
         }
@@ -176,12 +181,13 @@ impl<'a> Caller<'a> {
         } else {
             PING_TIMEOUT
         };
-        match timeout(
-            self.timeout + setup,
-            client.call_within(versions, |_| request),
-        )
-        .await
-        {
+        let answer = async {
+            if self.probes {
+                client.live_connection().await?;
+            }
+            client.call_within(versions, |_| request).await
+        };
+        match timeout(self.timeout + setup, answer).await {
             Ok(Ok((_, response))) => Ok(response),
             Ok(Err(error)) if !error.is_retriable() => Err(failed(&error)),
             Ok(Err(error)) => {

@@ -200,7 +200,7 @@ impl ClusterPlan {
         let mut text = String::from(
             "# Written by `highwater cluster` at each start: use --override to change settings.\n",
         );
-        for (key, value) in settings {
+        for (key, value) in settings.iter().filter(|(key, _)| !self.is_lowered(key)) {
             let _ = writeln!(text, "{key}={value}");
         }
         if let Some(port) = self.console_port(id) {
@@ -217,6 +217,14 @@ impl ClusterPlan {
             let _ = writeln!(text, "{setting}");
         }
         text
+    }
+
+    /// Whether this is a setting of an internal topic that needs more brokers. It is left out, so that the brokers
+    /// lower it themselves, and raise it when the cluster is started with more of them.
+    fn is_lowered(&self, key: &str) -> bool {
+        let is_factor = key.ends_with(".replication.factor") && key != "default.replication.factor";
+        (is_factor && self.brokers < REPLICATION_FACTOR)
+            || (key.ends_with(".min.isr") && self.brokers == 1)
     }
 }
 
@@ -298,6 +306,16 @@ mod tests {
             setting(&nodes[3], "listeners"),
             Some("PLAINTEXT://127.0.0.1:9098")
         );
+    }
+
+    #[test]
+    fn a_small_cluster_leaves_its_internal_topics_free_to_grow() {
+        for (brokers, factor, min_isr) in [(1, "1", None), (2, "2", Some("2"))] {
+            let node = &plan(brokers).nodes().expect("a cluster")[0];
+            assert_eq!(setting(node, "default.replication.factor"), Some(factor));
+            assert_eq!(setting(node, "offsets.topic.replication.factor"), None);
+            assert_eq!(setting(node, "transaction.state.log.min.isr"), min_isr);
+        }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Topics that got fewer replicas for lack of brokers. Apache Kafka waits for the brokers, so it is not compared.
 
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_stopped_highwater_cluster};
+use compat_tests::own_tools;
 use compat_tests::process::{eventually, free_port};
 use compat_tests::raw::{code, topic_name};
 use kafka_protocol::messages::MetadataRequest;
@@ -143,5 +144,62 @@ fn an_optional_topic_that_a_client_needed_early_gets_its_replicas_later() {
         assert_eq!(ask_for(cluster, "orders"), 1);
         start(cluster, &[2]);
         wait_for_isr(cluster, "orders", &[1, 2]);
+    });
+}
+
+#[test]
+fn the_successor_of_an_unregistered_broker_gets_a_replica() {
+    for_stopped_highwater_cluster(&options(), |cluster| {
+        make_node_1_the_only_controller(cluster);
+        start(cluster, &[1]);
+        assert_eq!(ask_for(cluster, OFFSETS), 1);
+        start(cluster, &[2]);
+        wait_for_isr(cluster, OFFSETS, &[1, 2]);
+        cluster.stop(2).unwrap();
+        let line = format!(
+            "unregister --bootstrap-server {} --id 2",
+            cluster.bootstrap()
+        );
+        let run = own_tools::run("cluster-tool", &Vec::from_iter(line.split(' ')), b"").unwrap();
+        assert_eq!(run.status, 0, "{}", run.err);
+        start(cluster, &[3]);
+        wait_for_isr(cluster, OFFSETS, &[1, 3]);
+    });
+}
+
+#[test]
+fn a_drain_lowers_the_internal_topics_whose_replication_factor_is_not_set() {
+    let options = options().set("transaction.state.log.replication.factor", 2);
+    for_stopped_highwater_cluster(&options, |cluster| {
+        make_node_1_the_only_controller(cluster);
+        start(cluster, &[1, 2]);
+        assert_eq!(
+            [OFFSETS, TRANSACTIONS].map(|topic| ask_for(cluster, topic)),
+            [2, 2]
+        );
+        start(cluster, &[3]);
+        wait_for_isr(cluster, OFFSETS, &[1, 2, 3]);
+        let drain = |brokers: &str| {
+            let servers = cluster.bootstrap();
+            let args = [
+                "--bootstrap-server",
+                &servers,
+                "--drain",
+                brokers,
+                "--execute",
+            ];
+            own_tools::run("rebalance", &args, b"").unwrap()
+        };
+        let refused = drain("2,3");
+        assert_eq!(refused.status, 1, "{}", refused.out);
+        assert!(refused.err.contains(TRANSACTIONS), "{}", refused.err);
+        let done = drain("3");
+        assert_eq!(done.status, 0, "{}", done.err);
+        assert!(
+            done.err.contains("__consumer_offsets will have only 2"),
+            "{}",
+            done.err
+        );
+        wait_for_isr(cluster, OFFSETS, &[1, 2]);
     });
 }

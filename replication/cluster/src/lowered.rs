@@ -31,12 +31,23 @@ use super::image::{BrokerRegistration, ClusterImage, ConfigResource, PartitionIm
 use super::load::Loads;
 use super::partition_change::PartitionChangeBuilder;
 use super::records::MetadataRecord;
+use super::topic_name::{GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
 use super::topic_rules::{MIN_INSYNC_REPLICAS, ReplicationDefaults, TopicRules};
 
 /// The tagged field of a topic in CreateTopics that carries [`Wanted`], as text.
 pub const WANTED_TAG: i32 = 0x4857;
 
 const KEY_PREFIX: &str = "lowered.topic.";
+
+/// For an internal topic, what precedes `.replication.factor` and `.min.isr` in the names of a broker's settings.
+pub fn settings_prefix(topic: &str) -> Option<&'static str> {
+    match topic {
+        GROUP_METADATA_TOPIC | "_schemas" => Some("offsets.topic"),
+        TRANSACTION_STATE_TOPIC => Some("transaction.state.log"),
+        SHARE_GROUP_STATE_TOPIC => Some("share.coordinator.state.topic"),
+        _ => None,
+    }
+}
 
 /// What a topic would have been created with in a cluster of enough brokers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -157,13 +168,11 @@ pub fn next_step(
         };
         let mut note = Note::parse(value)?;
         note.wanted = limited(&topic.name, note.wanted);
-        let rules = || TopicRules::of(image, topic, defaults);
+        let rules = TopicRules::of(image, topic, defaults);
         if note.given >= note.wanted.replicas {
-            raise_min_isr(topic, &rules(), note.wanted.min_isr)
-        } else if note.given < image.brokers().len() {
-            add_replicas(image, topic, &rules(), note)
+            raise_min_isr(topic, &rules, note.wanted.min_isr)
         } else {
-            None
+            add_replicas(image, topic, &rules, note)
         }
     })
 }
@@ -175,21 +184,20 @@ fn add_replicas(
     rules: &TopicRules,
     note: Note,
 ) -> Option<Step> {
-    let mut short = Vec::from_iter((0..).zip(&topic.partitions));
-    short.retain(|(_, partition)| {
+    let short = (0..).zip(&topic.partitions).filter(|(_, partition)| {
         (note.given..note.wanted.replicas).contains(&partition.staying_replicas().count())
     });
     let mut given = note.wanted.replicas;
-    for (_, partition) in &short {
+    for (_, partition) in short.clone() {
         // Without a leader, an empty replica could win an unclean election. And a user's move ends first.
         if partition.leader.is_none() || !partition.removing_replicas.is_empty() {
             return None;
         }
         let free = free_brokers(image, rules, &partition.replicas).count();
         given = given.min(partition.replicas.len() + free);
-    }
-    if given == note.given {
-        return None;
+        if given == note.given {
+            return None;
+        }
     }
     let mut loads = Loads::default();
     for partition in &topic.partitions {

@@ -6,10 +6,7 @@ use std::time::Duration;
 
 use highwater_config::DynamicConfig;
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::lowered::{Raised, Step, Wanted, next_step};
-use highwater_replication::cluster::topic_name::{
-    GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
-};
+use highwater_replication::cluster::lowered::{Raised, Step, Wanted, next_step, settings_prefix};
 use tokio::time::sleep;
 
 use crate::config_rules::replication_defaults;
@@ -70,12 +67,9 @@ fn due_step(image: &ClusterImage, config: &DynamicConfig) -> Option<Step> {
 /// Limits `wanted` to what a user has set for an internal topic since its creation. These are settings of brokers, and
 /// mean nothing on a node that is only a controller.
 fn within_settings(config: &DynamicConfig, topic: &str, wanted: Wanted) -> Wanted {
-    let prefix = match topic {
-        _ if !config.current().quorum.roles.broker => return wanted,
-        GROUP_METADATA_TOPIC | "_schemas" => "offsets.topic",
-        TRANSACTION_STATE_TOPIC => "transaction.state.log",
-        SHARE_GROUP_STATE_TOPIC => "share.coordinator.state.topic",
-        _ => return wanted,
+    let is_broker = config.current().quorum.roles.broker;
+    let Some(prefix) = settings_prefix(topic).filter(|_| is_broker) else {
+        return wanted;
     };
     let entries = config.static_config().entries();
     let limited = |suffix: &str, value: usize| {

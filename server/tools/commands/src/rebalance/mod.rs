@@ -124,7 +124,9 @@ pub(super) async fn run(arguments: RebalanceArguments, raw: &mut dyn Write) -> R
         &mut Printable(raw),
     )
     .and_then(|()| raw.flush());
-    for warning in print::min_isr_warnings(&survey, &targets) {
+    let mut warnings = print::drain_warnings(&survey, &targets);
+    warnings.extend(print::min_isr_warnings(&survey, &targets));
+    for warning in warnings {
         warn(&warning);
     }
     if !arguments.execute {

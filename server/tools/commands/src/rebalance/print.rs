@@ -88,6 +88,24 @@ pub(super) fn min_isr_warnings(survey: &Survey, targets: &[Vec<i32>]) -> Vec<Str
     warnings.collect()
 }
 
+/// A warning for each internal topic that a drain leaves with fewer replicas.
+pub(super) fn drain_warnings(survey: &Survey, targets: &[Vec<i32>]) -> Vec<String> {
+    let mut lowered = BTreeMap::new();
+    for (partition, target) in survey.partitions.iter().zip(targets) {
+        if partition.follows_cluster_size && target.len() < partition.replicas.len() {
+            lowered.insert(&partition.name.topic, target.len());
+        }
+    }
+    let warnings = lowered.into_iter().map(|(topic, replicas)| {
+        let min_isr = survey.min_isrs.get(topic).unwrap_or(&1);
+        format!(
+            "Warning: {topic} will have only {replicas} replica(s), and keeps min.insync.replicas={min_isr}. \
+             If the cluster grows again, add replicas with --replication-factor."
+        )
+    });
+    warnings.collect()
+}
+
 fn tasks(survey: &Survey, moves: &[Move]) -> Vec<String> {
     let mut tasks = Vec::new();
     let bytes_of = |moves: &[&Move]| size(moves.iter().map(|one| one.bytes_to_copy()).sum());

@@ -77,9 +77,9 @@ pub(super) async fn are_left_on(cluster: &Cluster, id: i32) -> Result<bool> {
     Ok(rates?.iter().any(|rate| !rate.notes.is_empty()))
 }
 
-/// Whether reading the rates was denied. A run that throttles nothing needs no permission to describe broker settings.
-fn is_forbidden<T>(rates: &Result<T, KafkaError>) -> bool {
-    matches!(rates, Err(error) if error.is(ResponseError::ClusterAuthorizationFailed))
+/// Whether reading a broker's settings was denied. A run that throttles nothing needs no permission for that.
+pub(super) fn is_forbidden<T>(settings: &Result<T, KafkaError>) -> bool {
+    matches!(settings, Err(error) if error.is(ResponseError::ClusterAuthorizationFailed))
 }
 
 /// The rates of one run.

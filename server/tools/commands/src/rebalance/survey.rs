@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
+use highwater_cluster::lowered::settings_prefix;
 use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use highwater_cluster::topic_rules::{OBSERVER_REPLICAS, parse_observers};
 use highwater_cluster_client::admin::{
-    Cluster, KafkaError, ResourceType, TopicPartition, requests,
+    Cluster, DEFAULT_SOURCE, KafkaError, ResourceType, TopicPartition, requests,
 };
 use highwater_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use kafka_protocol::ResponseError;
@@ -40,6 +41,8 @@ pub(super) struct Survey {
     pub(super) wrongly_led: BTreeSet<TopicPartition>,
     /// The `min.insync.replicas` that applies to each topic.
     pub(super) min_isrs: BTreeMap<String, usize>,
+    /// The topics that a drain may leave with fewer replicas.
+    sized_by_cluster: BTreeSet<String>,
     pub(super) leftovers: Leftovers,
     /// Whether a running broker has a rate of an earlier run.
     pub(super) has_leftover_rates: bool,
@@ -81,6 +84,9 @@ pub(super) async fn survey(cluster: &Cluster, drain: &[i32]) -> Result<Survey> {
     let topics = Vec::from_iter(topics.map(|name| name.0.as_str()));
     let settings = topic_settings(cluster, &topics).await?;
     survey.leftovers = Leftovers::of(&settings);
+    if !drain.is_empty() {
+        survey.sized_by_cluster = sized_by_cluster(cluster, &survey.brokers, &topics).await?;
+    }
     survey.add_partitions(&metadata, &sizes, &settings, drain);
     for id in drain {
         survey.mark_drained(*id)?;
@@ -88,6 +94,36 @@ pub(super) async fn survey(cluster: &Cluster, drain: &[i32]) -> Result<Survey> {
     survey.brokers.sort_by_key(|broker| broker.id);
     survey.partitions.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(survey)
+}
+
+/// The internal ones of `topics` whose replication factor all `brokers` leave to the size of the cluster. Such a broker
+/// reports a default of 1, and one of Apache Kafka a default of 3.
+async fn sized_by_cluster(
+    cluster: &Cluster,
+    brokers: &[Broker],
+    topics: &[&str],
+) -> Result<BTreeSet<String>> {
+    let mut internal = Vec::from_iter(topics.iter().filter_map(|topic| {
+        let key = format!("{}.replication.factor", settings_prefix(topic)?);
+        Some((*topic, key))
+    }));
+    for broker in brokers {
+        let settings = cluster
+            .describe_configs(ResourceType::Broker, &[&broker.id.to_string()], false)
+            .await;
+        if rates::is_forbidden(&settings) {
+            return Ok(BTreeSet::new());
+        }
+        let mut unset = settings?.concat();
+        unset.retain(|entry| {
+            entry.config_source == DEFAULT_SOURCE && entry.value.as_deref() == Some("1")
+        });
+        internal.retain(|(_, key)| unset.iter().any(|entry| entry.name.as_str() == key));
+    }
+    Ok(internal
+        .into_iter()
+        .map(|(topic, _)| topic.to_owned())
+        .collect())
 }
 
 /// Fails if a drained broker has a topic that is missing from the metadata. The metadata leaves out the topics that the
@@ -159,6 +195,7 @@ impl Survey {
                 out_of_sync.retain(|id| found.isr_nodes.iter().all(|member| member.0 != *id));
                 self.partitions.push(Partition {
                     out_of_sync,
+                    follows_cluster_size: self.sized_by_cluster.contains(topic_name),
                     is_offline: leader < 0 || offline.any(stays),
                     bytes: sizes.get(&name).copied().unwrap_or(0),
                     observers: observers.iter().map(|id| id.0).collect(),

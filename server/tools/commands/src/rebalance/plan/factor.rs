@@ -27,6 +27,7 @@ impl FactorChange {
         partitions: &[Partition],
     ) -> Result<Vec<Vec<i32>>> {
         let mut layout = Layout::new(brokers, partitions)?;
+        fit_to_cluster(&mut layout);
         for partition in 0..partitions.len() {
             let placed = &mut layout.partitions[partition];
             if self.topics.contains(&placed.found.name.topic) {
@@ -43,6 +44,21 @@ impl FactorChange {
             counts::even_out(&mut layout, role, Priority::Topics);
         }
         Ok(layout.targets())
+    }
+}
+
+/// Removes the drained replicas for which no broker is left, in the partitions that follow the size of the cluster.
+pub(super) fn fit_to_cluster(layout: &mut Layout<'_>) {
+    for partition in 0..layout.partitions.len() {
+        let found = layout.partitions[partition].found;
+        if !found.follows_cluster_size {
+            continue;
+        }
+        let can_vote = |broker: &&Broker| {
+            broker.state != BrokerState::Drained && !found.observers.contains(&broker.id)
+        };
+        let brokers_left = layout.brokers.iter().filter(can_vote).count();
+        remove_voters_beyond(layout, partition, brokers_left.max(1));
     }
 }
 
@@ -72,12 +88,16 @@ fn resize(layout: &mut Layout<'_>, partition: usize, factor: usize) -> Result<()
             .with_context(|| format!("{refusal}: only {count} broker(s) can hold one."))?;
         layout.add_voter(partition, broker);
     }
-    while layout.partitions[partition].voters.len() + observers > factor
+    remove_voters_beyond(layout, partition, factor - observers);
+    Ok(())
+}
+
+fn remove_voters_beyond(layout: &mut Layout<'_>, partition: usize, count: usize) {
+    while layout.partitions[partition].voters.len() > count
         && let Some(broker) = best_to_remove(layout, partition)
     {
         layout.remove_voter(partition, broker);
     }
-    Ok(())
 }
 
 fn best_to_add(layout: &Layout<'_>, partition: usize) -> Option<usize> {

@@ -55,6 +55,8 @@ pub(super) struct Partition {
     pub(super) bytes: u64,
     /// Whether the partition has no leader or has an offline replica, so that a reassignment would never finish.
     pub(super) is_offline: bool,
+    /// Whether the size of the cluster decides the number of replicas, so that a drain may lower it.
+    pub(super) follows_cluster_size: bool,
 }
 
 /// Which counts are evened out at the expense of the others.
@@ -76,6 +78,7 @@ const PRIORITIES: [Priority; 2] = [Priority::Topics, Priority::Totals];
 /// When a replica is on none of `brokers`, or cannot leave a drained one.
 pub(super) fn plan(brokers: &[Broker], partitions: &[Partition]) -> Result<Vec<Vec<i32>>> {
     let mut layout = Layout::new(brokers, partitions)?;
+    factor::fit_to_cluster(&mut layout);
     loop {
         layout.start_round();
         let (targets, unevenness) = (layout.targets(), layout.unevenness());
@@ -131,7 +134,8 @@ fn drain(layout: &mut Layout<'_>) -> Result<()> {
             let to = to.with_context(|| {
                 let count = replicas.len();
                 format!(
-                    "{refusal} has {count} replica(s), and too few brokers would be left for them."
+                    "{refusal} has {count} replica(s), and too few brokers would be left for them. \
+                     Add a broker, or lower the topic's --replication-factor."
                 )
             })?;
             layout.pass(Role::Replica, partition, from, to);

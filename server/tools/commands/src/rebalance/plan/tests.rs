@@ -28,6 +28,7 @@ fn partition(topic: &str, index: usize, replicas: &[i32], bytes: u64) -> Partiti
         out_of_sync: Vec::new(),
         bytes,
         is_offline: false,
+        follows_cluster_size: false,
     }
 }
 

@@ -97,3 +97,22 @@ fn a_factor_that_cannot_be_reached_is_refused_with_the_reason() {
         assert!(text.contains(reason), "{text}");
     }
 }
+
+#[test]
+fn a_drain_lowers_an_internal_topic_only_if_no_broker_is_left_for_a_replica() {
+    let internal = [Partition {
+        follows_cluster_size: true,
+        ..partition("a", 0, &[1, 2], MIB)
+    }];
+    for (states, factor) in [
+        ([Drained, Open, Open], Some(2)),
+        ([Drained, Open, Drained], Some(1)),
+        ([Drained, Drained, Open], Some(1)),
+        ([Drained, Open, Cordoned], None),
+        ([Drained; 3], None),
+    ] {
+        let targets = plan(&brokers(&states), &internal).ok();
+        assert_eq!(targets.map(|all| all[0].len()), factor, "{states:?}");
+    }
+    assert!(resized(&brokers(&[Drained, Open]), &internal, 2).is_err());
+}

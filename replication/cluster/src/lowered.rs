@@ -264,7 +264,7 @@ fn raise_min_isr(topic: &TopicImage, rules: &TopicRules, min_isr: usize) -> Opti
         staying.filter(|id| !rules.is_observer(*id)).count() > min_isr
     };
     let is_ready = |partition: &Arc<PartitionImage>| {
-        !partition.is_reassigning() && partition.isr.len() >= min_isr
+        !partition.is_reassigning() && partition.isr.len() > min_isr
     };
     let mut step = Step::removing_note(topic.id);
     if rules.min_insync_replicas >= min_isr || !topic.partitions.iter().all(has_spare) {

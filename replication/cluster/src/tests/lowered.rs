@@ -76,6 +76,17 @@ fn each_new_broker_adds_a_replica_and_the_minimum_follows_when_they_are_in_sync(
 }
 
 #[test]
+fn the_minimum_stays_low_while_the_spare_replica_is_down() {
+    let image = set_isr(&raised(lowered(1, &[1, 2])), &[1, 2]);
+    let image = raised(with_broker(&fence(&image, 2), 3));
+    let image = raised(set_isr(&image, &[1, 3]));
+    assert!(!partition(&image).is_reassigning());
+    assert_eq!(min_isr(&image), "1");
+    let image = raised(set_isr(&unfence(&image, 2), &[1, 2, 3]));
+    assert_eq!(min_isr(&image), "2");
+}
+
+#[test]
 fn nothing_is_added_on_a_fenced_or_cordoned_broker_or_without_a_leader() {
     let image = lowered(1, &[1, 2]);
     let cordon = cordon_record(&image, BrokerId(2), &[directory(2)]).expect("a change");

@@ -317,7 +317,7 @@ impl AutoTopicCreation {
         };
         let factor = match (internal.configured_factor(&self.config), &self.cluster) {
             (Some(factor), _) => factor,
-            (None, Some(cluster)) => cluster.replication_factor(&config).await,
+            (None, Some(cluster)) => cluster.replication_factor(&self.config).await,
             (None, None) => 1,
         };
         let topic = match internal.wanted_beyond(&self.config, factor) {

@@ -221,11 +221,17 @@ impl ClusterSize {
 
     /// One replica for each registered broker up to three. A broker that has just started
     /// waits for the others: a consumer that asks the first one up must not leave all offsets on it.
-    pub(super) async fn replication_factor(&self, config: &BrokerConfig) -> i16 {
+    /// A smaller `default.replication.factor` that is set tells how many brokers to expect.
+    pub(super) async fn replication_factor(&self, settings: &DynamicConfig) -> i16 {
+        let config = settings.current();
+        let mut expected = DEFAULT_REPLICATION_FACTOR;
+        if settings.is_set_at_start("default.replication.factor") {
+            expected = expected.min(config.default_replication_factor.unsigned_abs() as usize);
+        }
         if !config.quorum.is_quorum_of_one() {
             let complete = self
                 .metadata
-                .wait_for(|image| image.brokers().len() >= DEFAULT_REPLICATION_FACTOR);
+                .wait_for(|image| image.brokers().len() >= expected);
             // A smaller cluster is no error.
             let _ = timeout_at(self.started + STARTUP_WINDOW, complete).await;
         }

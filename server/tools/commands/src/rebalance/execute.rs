@@ -5,6 +5,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
+use highwater_cluster::lowered::settings_prefix;
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic};
 use highwater_wire::messages::DescribeLogDirsRequest;
 use highwater_wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -145,7 +146,17 @@ impl<'a> Run<'a> {
 
     /// Cancels the tool's moves, which would otherwise continue unthrottled, and removes the throttles.
     async fn stop(&mut self) -> Result<()> {
-        let wanted = Wanted::from_iter(self.own().iter().map(|it| (it.name.clone(), None)));
+        // The controller may have been adding replicas to an internal topic, and would not add cancelled ones again.
+        let has_taken_over_growth = |one: &Move| {
+            settings_prefix(&one.name.topic).is_some()
+                && one.under_way.is_some()
+                && !self.inherited.contains(&one.name)
+        };
+        let cancelled = self
+            .own()
+            .into_iter()
+            .filter(|one| !has_taken_over_growth(one));
+        let wanted = Wanted::from_iter(cancelled.map(|one| (one.name.clone(), None)));
         let ended = ResponseError::NoReassignmentInProgress;
         reassign(self.cluster, &wanted, true, &[UNKNOWN_TOPIC, ended]).await?;
         self.throttles.cover(&[]).await

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
 use highwater_cluster::lowered::settings_prefix;
-use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
+use highwater_cluster::topic_name::{CLUSTER_METADATA_TOPIC, is_internal};
 use highwater_cluster::topic_rules::{OBSERVER_REPLICAS, parse_observers};
 use highwater_cluster_client::admin::{
     Cluster, DEFAULT_SOURCE, KafkaError, ResourceType, TopicPartition, requests,
 };
+use highwater_config::REGISTRY_LISTENERS;
 use highwater_wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
@@ -107,6 +108,7 @@ async fn sized_by_cluster(
         let key = format!("{}.replication.factor", settings_prefix(topic)?);
         Some((*topic, key))
     }));
+    let mut has_registry = false;
     for broker in brokers {
         let settings = cluster
             .describe_configs(ResourceType::Broker, &[&broker.id.to_string()], false)
@@ -115,11 +117,20 @@ async fn sized_by_cluster(
             return Ok(BTreeSet::new());
         }
         let mut unset = settings?.concat();
+        has_registry |= unset.iter().any(|entry| {
+            entry.name.as_str() == REGISTRY_LISTENERS
+                && entry
+                    .value
+                    .as_deref()
+                    .is_some_and(|value| !value.is_empty())
+        });
         unset.retain(|entry| {
             entry.config_source == DEFAULT_SOURCE && entry.value.as_deref() == Some("1")
         });
         internal.retain(|(_, key)| unset.iter().any(|entry| entry.name.as_str() == key));
     }
+    // Without the built-in registry, `_schemas` has the replication factor that another one has chosen.
+    internal.retain(|(topic, _)| has_registry || is_internal(topic));
     Ok(internal
         .into_iter()
         .map(|(topic, _)| topic.to_owned())

@@ -1,6 +1,6 @@
-use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::{ClusterImage, PartitionImage};
 
-use super::effective_min_isr;
+use super::{effective_min_isr, original_voters};
 use crate::model::metadata::partition;
 use crate::model::world::World;
 
@@ -23,5 +23,29 @@ pub(super) fn check(
             "replicas {dropped:?} are dropped, and only {copies} complete ones stay"
         ));
     }
-    Ok(())
+    check_completion(world, before, after)
+}
+
+/// A reassignment ends only with its new replicas in sync, and with all of them if they are fewer than before.
+fn check_completion(
+    world: &World,
+    before: &PartitionImage,
+    after: &PartitionImage,
+) -> Result<(), String> {
+    if after.is_reassigning() {
+        return Ok(());
+    }
+    let (old, new) = (
+        original_voters(world, before),
+        original_voters(world, after),
+    );
+    let mut needed = new
+        .iter()
+        .filter(|id| new.len() < old.len() || !old.contains(id));
+    match needed.find(|id| !after.isr.contains(id)) {
+        Some(id) => Err(format!(
+            "the reassignment ends before broker {id} is in sync"
+        )),
+        None => Ok(()),
+    }
 }

@@ -2,8 +2,8 @@ use super::{Invariant, registered};
 use crate::model::metadata::partition;
 use crate::model::world::World;
 
-/// A leader is in the ISR, whose members are assigned replicas on active brokers and are not observers. A broker is in
-/// controlled shutdown only if its present run has asked for that.
+/// A leader is in the ISR, whose members are assigned replicas on active brokers and are not observers. Eligible leader
+/// replicas are assigned too. A broker is in controlled shutdown only if its present run has asked for that.
 #[derive(Debug)]
 pub(super) struct Membership;
 
@@ -23,6 +23,17 @@ impl Invariant for Membership {
             }
         }
         let partition = partition(image);
+        for id in partition
+            .isr
+            .iter()
+            .chain(&partition.eligible_leader_replicas)
+        {
+            if !partition.replicas.contains(id) || world.setup.observers.contains(id) {
+                return Err(format!(
+                    "broker {id} may be elected, but is not assigned to lead"
+                ));
+            }
+        }
         let Some(leader) = partition.leader else {
             return Ok(());
         };
@@ -32,9 +43,6 @@ impl Invariant for Membership {
         for id in &partition.isr {
             if !image.is_active(*id) {
                 return Err(format!("broker {id} is in the ISR, but is not active"));
-            }
-            if !partition.replicas.contains(id) || world.setup.observers.contains(id) {
-                return Err(format!("broker {id} is in the ISR, but not assigned to be"));
             }
         }
         Ok(())

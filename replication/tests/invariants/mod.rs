@@ -5,6 +5,7 @@ mod consistent_reads;
 mod enough_copies;
 mod follower_reads;
 mod isr_superset;
+mod leader_minimum;
 mod log_matching;
 mod membership;
 mod metadata_prefix;
@@ -42,6 +43,7 @@ const OF_A_STATE: &[&dyn Invariant] = &[
     &metadata_prefix::MetadataPrefix,
     &follower_reads::FollowerReads,
     &membership::Membership,
+    &leader_minimum::LeaderMinimum,
 ];
 
 /// All of them, for one run. An error names the first that does not hold, and says what is wrong.
@@ -64,7 +66,8 @@ impl Invariants {
             enough_copies::check(world, &change[0], &change[1])
                 .map_err(|wrong| format!("enough copies: {wrong}"))?;
         }
-        most_complete::check(world).map_err(|wrong| format!("most complete log: {wrong}"))?;
+        most_complete::check(world, self.account.leaderless_since_ms)
+            .map_err(|wrong| format!("most complete log: {wrong}"))?;
         self.account
             .on_metadata(world)
             .map_err(|wrong| format!("no loss: {wrong}"))
@@ -99,10 +102,18 @@ fn registered(world: &World, id: BrokerId) -> Option<&Broker> {
 
 /// min.insync.replicas, or the number of original replicas that can be in sync at all if that is smaller.
 fn effective_min_isr(world: &World, partition: &PartitionImage) -> usize {
-    let replicas = partition.replicas.iter();
-    let voters = replicas.filter(|id| !world.setup.observers.contains(id));
-    let original = voters.filter(|id| !partition.adding_replicas.contains(id));
-    world.min_isr().min(original.count().max(1))
+    world
+        .min_isr()
+        .min(original_voters(world, partition).len().max(1))
+}
+
+/// The replicas that are neither observers nor being added.
+fn original_voters(world: &World, partition: &PartitionImage) -> Vec<BrokerId> {
+    let mut voters = partition.replicas.clone();
+    voters.retain(|id| {
+        !world.setup.observers.contains(id) && !partition.adding_replicas.contains(id)
+    });
+    voters
 }
 
 /// Whether a broker's log has all that is committed, as far as its log start; if not, what it lacks.

@@ -33,7 +33,7 @@ use super::notes::Notes;
 use super::rules::Rule;
 
 /// The default of `unclean.recovery.timeout.ms`.
-const RECOVERY_TIMEOUT_MS: i64 = 20_000;
+pub(crate) const RECOVERY_TIMEOUT_MS: i64 = 20_000;
 
 /// What is to be told or done once an entry is committed.
 #[derive(Debug, Clone)]
@@ -333,8 +333,13 @@ impl Controller {
         desk: &mut Desk<'_>,
     ) {
         let image = self.judged_image(desk);
-        let Some(active) = &self.active else { return };
+        let Some(active) = &mut self.active else {
+            return;
+        };
         let id = request.id;
+        if let Some(predecessor) = request.predecessor(&image) {
+            active.liveness.on_successor(id, predecessor);
+        }
         let defaults = ReplicationDefaults::default();
         let judged = register_broker(&image, &defaults, &active.liveness, request, desk.now_ms);
         match judged {

@@ -108,7 +108,7 @@ impl Broker {
             {
                 around
                     .history
-                    .on_acked(leader.leader_epoch(), offset, record);
+                    .on_acked(leader.leader_epoch(), offset, Record { value, ..record });
             }
             around.notes.add(|| match answer {
                 Answer::Ok(offset) => format!("m{value}: acks=all promised at {offset}"),

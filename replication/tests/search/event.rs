@@ -15,7 +15,7 @@ use crate::model::world::World;
 use crate::scope::Scope;
 
 /// What `time-out` stands for. Time passes only in such leaps, which outlast every time limit of the model.
-const LEAP: &str = "advance 60000";
+pub(crate) const LEAP_MS: i64 = 60_000;
 
 /// Lines of a script between which nothing else happens, each with its text.
 #[derive(Clone)]
@@ -27,7 +27,7 @@ impl Event {
         if text.contains("advance") {
             return Err("in a search, time passes only with `time-out`".to_owned());
         }
-        let text = text.replace("time-out", LEAP);
+        let text = text.replace("time-out", &format!("advance {LEAP_MS}"));
         let lines = text
             .split("; ")
             .map(|line| Ok((line.to_owned(), Line::parse(line)?)));

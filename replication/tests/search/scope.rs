@@ -2,9 +2,9 @@
 
 use highwater_storage::BrokerId;
 
-use crate::event::Event;
+use crate::event::{Event, LEAP_MS};
 use crate::model::rules::Rule;
-use crate::model::setup::{ids, number};
+use crate::model::setup::{Setup, ids, number};
 use crate::playback::Playback;
 use crate::state::State;
 
@@ -41,10 +41,14 @@ impl Scope {
         // A follower may fetch at any later time, which covers every back-off.
         let mut script = "cluster back-off=0\n".to_owned();
         for line in lines.by_ref().take_while(|line| *line != "search") {
+            if line.starts_with("advance") && line != format!("advance {LEAP_MS}") {
+                return Err(format!("in a scope, time advances only by {LEAP_MS} ms"));
+            }
             script.extend([line, "\n"]);
         }
         let played = Playback::of(&format!("{script}show"), off).finish()?;
         let mut world = played.world.expect("`show` is an event");
+        check_time_limits(&world.setup)?;
         world.notes.is_muted = true;
         let mut scope = Self {
             script,
@@ -92,4 +96,18 @@ impl Scope {
             events: events.collect::<Result<_, _>>()?,
         })
     }
+}
+
+/// States are merged on the assumption that one leap outlasts every time limit.
+fn check_time_limits(setup: &Setup) -> Result<(), String> {
+    let limits_ms = [
+        setup.replica_lag_time_max_ms,
+        setup.session_timeout_ms,
+        setup.back_off_ms,
+        setup.produce_timeout_ms,
+    ];
+    if limits_ms.iter().any(|limit_ms| *limit_ms >= LEAP_MS) {
+        return Err(format!("in a scope, time limits are below {LEAP_MS} ms"));
+    }
+    Ok(())
 }

@@ -55,6 +55,19 @@ fn states_with_different_futures_are_kept_apart() {
 }
 
 #[test]
+fn a_scope_whose_times_would_be_merged_wrongly_is_refused() {
+    for (line, is_valid) in [
+        ("advance 5000", false),
+        ("advance 60000", true),
+        ("cluster lag-max=60000", false),
+        ("cluster lag-max=59999", true),
+    ] {
+        let parsed = Scope::parse(&format!("{line}\n{ONE_WRITE}"), None);
+        assert_eq!(parsed.is_ok(), is_valid, "{line}");
+    }
+}
+
+#[test]
 fn a_search_that_is_cut_short_fails() {
     let mut scope = scope(ONE_WRITE);
     scope.max_states = explore(&scope).expect("no violation");

@@ -23,7 +23,9 @@ use crate::plan::{ip, one_of};
 use crate::story::announce;
 
 const TOPIC: &str = "diverging";
-const ROUNDS: usize = 2;
+const ROUNDS: usize = 3;
+/// Longer than the shipped `log.flush.offset.checkpoint.interval.ms`.
+const UNTIL_CHECKPOINT: Duration = Duration::from_secs(62);
 
 /// Begins and ends with a whole cluster.
 pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
@@ -34,13 +36,16 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
         return;
     }
     let node = cluster.node(brokers[0]);
-    let topic = requests::topic_on(&brokers[..3]).with_configs(vec![
+    let is_flushed = rng.bool();
+    let mut configs = vec![
         config("min.insync.replicas", "2"),
         config(
             "internal.segment.bytes",
             one_of(rng, &["500", "2000", "16000"]),
         ),
-    ]);
+    ];
+    configs.extend(is_flushed.then(|| config("flush.messages", "1")));
+    let topic = requests::topic_on(&brokers[..3]).with_configs(configs);
     let topic_id = requests::create_topic(cluster, TOPIC, topic);
     cluster.wait_until_whole();
     let mut producers = Producers::new(cluster, topic_id);
@@ -55,6 +60,10 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
         // The log ends near its old end, where a snapshot or a mark of the removed batches would be.
         producers.write(lost_batches - 1 + rng.usize(..3), rng);
         if rng.u8(..4) != 0 {
+            // Recovery trusts only the snapshots below the stored recovery point.
+            if is_flushed {
+                sleep(UNTIL_CHECKPOINT);
+            }
             crash(cluster, node, rng);
         }
         eventually("the preferred replica leads again", || {
@@ -88,9 +97,9 @@ fn diverge(
             producers.write_uncommitted(id, lost_batches, rng);
             // Time for a flush or a recovery mark.
             sleep(Duration::from_millis(rng.u64(..2000)));
-            match rng.u8(..3) {
+            match rng.u8(..4) {
                 0 => node.kill(),
-                1 => node.stop(),
+                1 | 2 => node.stop(),
                 _ => {}
             }
             eventually("another replica leads", || {

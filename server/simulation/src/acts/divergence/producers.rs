@@ -137,7 +137,9 @@ impl<'a> Producers<'a> {
             sequence.epoch,
             sequence.number,
         );
-        batch.append(highwater_host::clock::now_ms(), None, Some(b"value"));
+        // With equal sizes, a log that grows again would roll at the same offsets, and overwrite its old snapshots.
+        let value = vec![1; 40 * (sequence.producer_id as usize % PRODUCERS)];
+        batch.append(highwater_host::clock::now_ms(), None, Some(&value));
         requests::produce_batch(self.topic_id, batch, -1)
     }
 

@@ -24,18 +24,19 @@ struct Heir {
 }
 
 impl Heir {
+    fn holds(&self, offset: i64) -> bool {
+        let first = self.sample.contents.reaching(offset).first();
+        first.is_some_and(|batch| batch.base_offset <= offset && !batch.is_stand_in())
+    }
+
     /// Whether it has lost the batch that a leader of `epoch` wrote at `offset`.
     fn has_lost(&self, epoch: i32, offset: i64) -> bool {
-        let (log, epochs) = (&self.sample.contents, &self.sample.status.epochs);
+        let epochs = &self.sample.status.epochs;
         let own_epoch = epochs.iter().rfind(|(_, start)| *start <= offset);
-        let is_held = || {
-            (log.reaching(offset).first())
-                .is_some_and(|it| it.base_offset <= offset && !it.is_stand_in())
-        };
         epoch < self.sample.view.leader_epoch.0
             && (offset >= self.end_offset
                 || own_epoch.is_some_and(|(own, _)| own.0 != epoch)
-                || (self.is_damaged && !is_held()))
+                || (self.is_damaged && !self.holds(offset)))
     }
 
     /// The keys whose last record among all that were `seen` is lost, or may have lost its marker.
@@ -108,7 +109,12 @@ impl Tables {
             end_offset: (leader.epoch_start_offset()).unwrap_or(leader.contents.end_offset),
             is_damaged,
         };
-        (self.tombstones).retain(|_, (offset, epoch)| !heir.has_lost(*epoch, *offset));
+        // A later record of its key may have displaced a tombstone before the heir could copy it.
+        let touched = heir.touched_keys(self.seen.values());
+        self.tombstones.retain(|key, (offset, epoch)| {
+            let is_displaced = touched.contains(key) && !heir.holds(*offset);
+            !is_displaced && !heir.has_lost(*epoch, *offset)
+        });
         (self.markers).retain(|(_, offset), epoch| !heir.has_lost(*epoch, *offset));
         self.committed_below = 0;
         self.heirs.push(heir);

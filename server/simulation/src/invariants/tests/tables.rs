@@ -62,6 +62,21 @@ fn a_tombstone_that_the_winner_lacks_still_counts_unless_a_fault_has_taken_it() 
 }
 
 #[test]
+fn a_tombstone_before_a_lost_record_of_its_key_counts_only_if_the_winner_has_it() {
+    let values = [(0, Some("")), (1, None), (2, Some(""))];
+    let batches = values.map(|(offset, value)| batch(offset, 0, "a", value));
+    let elect = |held: usize| {
+        let (mut tables, before) = (Tables::default(), log(&Vec::from_iter(&batches)));
+        tables.on_seen(&before, 0);
+        tables.on_committed(&before, 3);
+        let winner = with_batches(leader(1, &[0; 2], 2), &batches[..held]);
+        tables.on_loss(&winner, false);
+        broken(tables.check(&log(&[&batches[0]]), 2))
+    };
+    assert_eq!([elect(1), elect(2)], [None, DIFFERENT]);
+}
+
+#[test]
 fn an_unfinished_copy_does_not_lead_in_place_of_a_whole_table() {
     let batches = [(0, "a"), (1, "b"), (2, "a")].map(|(at, key)| batch(at, 0, key, Some("")));
     let elect = |end: usize, first: usize| {

@@ -25,20 +25,32 @@ env:
   LINTING_RUST: 1.95.0
 
 jobs:
-  lint:
+  # The lints, the tests and the compatibility suites. They expect root on Debian, and mount small disks.
+  gate:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    container:
+      image: buildpack-deps:bookworm
+      options: --privileged --init
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
+        with:
+          # The released library items are compared with earlier commits.
+          fetch-depth: 0
+      - run: git config --system --add safe.directory '*'
       - uses: dtolnay/rust-toolchain@v1
         with:
           toolchain: ${{ env.LINTING_RUST }}
           components: clippy, rustfmt
-      - uses: Swatinem/rust-cache@v2
-      - run: cargo fmt --all --check
-      - name: Clippy and rustdoc
-        run: .ci/check-lints
+      - uses: mamba-org/setup-micromamba@v3
+      # Debian's Go is too old for the clients.
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: compat-tests/clients/franz-go/go.mod
+          cache: false
+      - run: compat-tests/install-packages
+      - run: .ci/run
 
   dependencies:
     runs-on: ubuntu-24.04
@@ -83,9 +95,9 @@ jobs:
       - run: .ci/test-other-crates --locked
 
   # Without a cache, so that nothing of an earlier run gets into a release.
-  build:
+  build-linux:
     if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
-    needs: [lint, dependencies, test]
+    needs: [gate, dependencies, test]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
@@ -98,27 +110,59 @@ jobs:
           .ci/release-notes "$tag" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA" >target/notes.md
       - uses: mamba-org/setup-micromamba@v3
       - uses: docker/setup-qemu-action@v4
-      - name: Build the files
-        run: |
-          status=0
-          docker/release || status=$?
-          if [ $status != 3 ] || [ ! -e target/release-files/SHA256SUMS ]; then exit $status; fi
-          echo "::error::The build for macOS has failed, so the release has only the files for Linux."
-          printf '\nThis release has no files for macOS, because they could not be built.\n' >>target/notes.md
+      - run: docker/release
       - name: Test the wheel for x86-64, whose binary is also that of the archive
         run: HIGHWATER_WHEEL=$(echo target/release-files/*x86_64.whl) python/check
       - uses: actions/upload-artifact@v7
         with:
-          name: release
+          name: linux
           path: |
             target/notes.md
             target/release-files
           if-no-files-found: error
 
+  start-linux:
+    needs: build-linux
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v8
+        with:
+          name: linux
+          path: target
+      - run: compat-tests/production/run failover target/release-files
+
+  build-and-start-macos:
+    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
+    needs: test-macos
+    runs-on: macos-15
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+      - uses: dtolnay/rust-toolchain@v1
+        with:
+          toolchain: ${{ env.OLDEST_RUST }}
+      - name: Install the programs that the scripts expect
+        run: |
+          brew install bash coreutils gnu-tar
+          printf '%s\n' "$(brew --prefix)"/opt/{bash/bin,{coreutils,gnu-tar}/libexec/gnubin} >>"$GITHUB_PATH"
+      - run: docker/release
+      - run: compat-tests/production/run failover target/release-files
+      - uses: actions/upload-artifact@v7
+        with:
+          name: macos
+          path: target/release-files
+          if-no-files-found: error
+
   # Only this job may write to the repository, and it runs no code of the dependencies.
   release:
-    needs: [build, test-macos]
-    if: ${{ !cancelled() && needs.build.result == 'success' }}
+    needs: [start-linux, build-and-start-macos]
+    if: ${{ !cancelled() && needs.start-linux.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
@@ -126,14 +170,20 @@ jobs:
     steps:
       - uses: actions/download-artifact@v8
         with:
-          name: release
-      - name: Hold back the files for macOS
-        if: needs.test-macos.result != 'success'
+          name: linux
+      - if: needs.build-and-start-macos.result == 'success'
+        uses: actions/download-artifact@v8
+        with:
+          name: macos
+          path: macos
+      - name: Add the files for macOS, or say why there are none
         run: |
-          grep -q macos release-files/SHA256SUMS || exit 0
-          rm release-files/*macos*
-          sed -i /macos/d release-files/SHA256SUMS
-          printf '\nThis release has no files for macOS, because the tests did not pass there.\n' >>notes.md
+          if [ -d macos ]; then
+            cat macos/SHA256SUMS >>release-files/SHA256SUMS
+            mv macos/highwater-* release-files
+          else
+            printf '\nThis release has no files for macOS, because the build or a test failed there.\n' >>notes.md
+          fi
       - name: Check the files, and show the release
         run: |
           (cd release-files && sha256sum --check --strict SHA256SUMS)

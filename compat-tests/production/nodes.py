@@ -2,6 +2,7 @@
 
 import socket
 import subprocess
+import sys
 import time
 import urllib.error
 import urllib.request
@@ -44,6 +45,7 @@ class Nodes:
         self.cluster_id: str | None = CLUSTER_ID
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         self._reserved: dict[tuple[int, str], socket.socket] = {}
+        self._ports: dict[tuple[int, str], int] = {}
 
     def port(self, node: int, listener: str) -> int:
         """A socket that is bound and does not listen keeps the port from other programs, but not from the node."""
@@ -51,7 +53,11 @@ class Nodes:
             reserved = self._reserved[node, listener] = socket.socket()
             reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             reserved.bind(("127.0.0.1", 0))
-        return int(self._reserved[node, listener].getsockname()[1])
+            self._ports[node, listener] = reserved.getsockname()[1]
+            if sys.platform == "darwin":
+                # There, it would keep the port from the node too.
+                reserved.close()
+        return self._ports[node, listener]
 
     def address(self, node: int, listener: str = "CLIENT") -> str:
         return f"127.0.0.1:{self.port(node, listener)}"
@@ -67,6 +73,9 @@ class Nodes:
 
     def get(self, node: int, path: str) -> tuple[int, str]:
         return get(f"http://{self.address(node, 'http')}{path}")
+
+    def start_command(self, node: int) -> list[str]:
+        return [*self.command, "start"]
 
     def start(self, *nodes: int) -> None:
         """Starts these nodes, or all, and waits until they are ready."""
@@ -85,7 +94,7 @@ class Nodes:
             arguments = [f"--override={key}={value}" for key, value in settings.items()]
             arguments += [f"--cluster-id={self.cluster_id}"] if self.cluster_id else []
             with self.log(node).open("ab") as log:
-                self.processes[node] = subprocess.Popen([*self.command, "start", *arguments], stdout=log, stderr=log)
+                self.processes[node] = subprocess.Popen([*self.start_command(node), *arguments], stdout=log, stderr=log)
         until("the nodes are ready", lambda: all(map(self._is_ready, nodes or self.ids)))
 
     def _is_ready(self, node: int) -> bool:

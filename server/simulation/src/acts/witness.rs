@@ -6,9 +6,7 @@ use bytes::Bytes;
 use highwater_storage::TopicId;
 use highwater_storage::record_batch::{Batches, RecordBatchBuilder};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::create_topics_request::{
-    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
-};
+use kafka_protocol::messages::create_topics_request::CreatableTopicConfig;
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
@@ -16,13 +14,13 @@ use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
-    BrokerId, CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, FetchRequest,
-    ProduceRequest, TopicName,
+    CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, FetchRequest, ProduceRequest,
+    TopicName,
 };
 use kafka_protocol::protocol::Request;
 use uuid::Uuid;
 
-use super::eventually;
+use super::{eventually, requests};
 use crate::admin::{with_node, with_shipped_cleanup};
 use crate::cluster::Cluster;
 use crate::plan::CLIENT_PORT;
@@ -42,16 +40,11 @@ pub(super) struct Witness<'a> {
 impl<'a> Witness<'a> {
     /// The first replica leads. All have to be registered.
     pub(super) fn create(cluster: &'a Cluster, replicas: &[i32]) -> Self {
-        let assignment = CreatableReplicaAssignment::default()
-            .with_broker_ids(replicas.iter().map(|id| BrokerId(*id)).collect());
         let min_isr = CreatableTopicConfig::default()
             .with_name("min.insync.replicas".into())
             .with_value(Some(replicas.len().min(2).to_string().into()));
-        let topic = CreatableTopic::default()
+        let topic = requests::topic_on(replicas)
             .with_name(TopicName(NAME.into()))
-            .with_num_partitions(-1)
-            .with_replication_factor(-1)
-            .with_assignments(vec![assignment])
             .with_configs(with_shipped_cleanup([min_isr]));
         let request = CreateTopicsRequest::default().with_topics(vec![topic]);
         let mut witness = Self {

@@ -31,6 +31,7 @@ use self::consumer::Consumer;
 use self::context::Context;
 pub(crate) use self::fetch_session::{FetchSession, NO_SESSION_EPOCH};
 use self::member::Member;
+pub(crate) use self::producer::MAX_IN_FLIGHT;
 use self::producer::Producer;
 use self::share::{ShareConsumer, ShareGroup};
 pub(crate) use self::topics::{FLAPPING_TOPIC, SHARE_STATE_TOPIC};

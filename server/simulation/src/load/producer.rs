@@ -21,7 +21,7 @@ use crate::story::{self, Kind};
 
 const ACKS_ALL: i16 = -1;
 /// As many batches as a broker remembers of a producer.
-const MAX_IN_FLIGHT: usize = 5;
+pub(crate) const MAX_IN_FLIGHT: usize = 5;
 
 #[derive(Debug, Clone, Copy)]
 enum Operation {

@@ -14,12 +14,11 @@ use crate::acts::requests::{self, TIMEOUT_MS};
 use crate::admin::with_node;
 use crate::cluster::Cluster;
 use crate::history::Sequence;
+use crate::load::MAX_IN_FLIGHT;
 use crate::plan::CLIENT_PORT;
 use crate::story;
 
 const PRODUCERS: usize = 4;
-/// A leader has to recognise a retry of so many batches of each producer.
-const MAX_IN_FLIGHT: usize = 5;
 
 /// The base offset of a batch, or why it was refused.
 type Answer = Result<i64, ResponseError>;

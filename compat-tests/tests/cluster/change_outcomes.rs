@@ -1,5 +1,7 @@
 //! A change of the metadata that is refused has not taken effect, whatever happens to the controllers meanwhile.
 
+use std::time::Duration;
+
 use compat_tests::cluster::{Cluster, ClusterOptions, Shape, for_highwater_cluster};
 use compat_tests::process::{eventually, until};
 use compat_tests::raw::{Connection, code, create_topic_request, topic_name};
@@ -119,6 +121,25 @@ fn changes_that_a_frozen_controller_never_read_go_to_its_successor() {
             assert_eq!(created.topics[0].error_code, code::NONE, "{created:?}");
         }
         cluster.resume(active).unwrap();
+    });
+}
+
+#[test]
+fn a_change_that_a_killed_controller_never_read_outlasts_a_slow_election() {
+    let options = options().set("controller.quorum.fetch.timeout.ms", 16_000);
+    for_highwater_cluster(&options, |cluster| {
+        let active = settled_controller(cluster, "before");
+        let mut connection = cluster.connect(1).unwrap();
+        // The connection to the controller has just been used, so the next change is sent without a probe.
+        let first = connection.call(7, &create_topic_request("first", 1, 1));
+        assert_eq!(first.unwrap().topics[0].error_code, code::NONE);
+        cluster.pause(active).unwrap();
+        let request = create_topic_request("new", 1, 1);
+        connection.send(7, &request).unwrap();
+        std::thread::sleep(Duration::from_millis(500));
+        cluster.kill(active).unwrap();
+        let created = connection.receive::<CreateTopicsRequest>(7).unwrap();
+        assert_eq!(created.topics[0].error_code, code::NONE, "{created:?}");
     });
 }
 

@@ -14,15 +14,16 @@ use highwater_controller::{ControllerHandle, ControllerNode};
 use highwater_host::clock;
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 use tokio::sync::Semaphore;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::envelope_tags::{committed_offset, with_epoch};
 use super::{
-    Attempt, Called, ChannelError, ControllerChannel, ControllerRequest, SUPERSEDED, outcome,
-    superseded,
+    Attempt, Called, ChannelError, ControllerChannel, ControllerRequest, RETRY_BACKOFF, SUPERSEDED,
+    outcome, superseded,
 };
 
-/// How long a change's fate is waited for after its connection broke or another controller took over.
+/// How long a change's fate is waited for once its controller can be reached again, or another has taken over. The
+/// election before that takes as long as the quorum's settings and the network make it.
 const FATE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The changes that go to one controller.
@@ -132,13 +133,26 @@ impl ControllerChannel {
             patience: sent_at.elapsed(),
             last: Arc::from(format!("{reason}, and the change may have taken effect")),
         };
+        // If only the connection was lost, no later epoch will show the fate.
+        let back_in_silence = async {
+            while client.live_connection().await.is_err() {
+                sleep(RETRY_BACKOFF).await;
+            }
+            sleep(FATE_TIMEOUT).await;
+        };
         let answered = async {
             match connection.call_if_open(&envelope).await.transpose() {
                 None => Ok(Attempt::TryAgain("the connection was lost".into())),
                 Some(Err(error)) if error.is_retriable() => {
-                    match timeout(FATE_TIMEOUT, had_no_effect()).await {
-                        Ok(true) => Ok(Attempt::TryAgain(error.to_string().into())),
-                        Ok(false) | Err(_) => Err(unknown(&error.to_string())),
+                    let may_repeat = tokio::select! {
+                        biased;
+                        had_no_effect = had_no_effect() => had_no_effect,
+                        () = back_in_silence => false,
+                    };
+                    if may_repeat {
+                        Ok(Attempt::TryAgain(error.to_string().into()))
+                    } else {
+                        Err(unknown(&error.to_string()))
                     }
                 }
                 Some(answer) => {

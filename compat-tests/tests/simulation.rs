@@ -91,6 +91,20 @@ fn what_is_logged_does_not_change_the_run() {
 }
 
 #[test]
+fn where_the_disks_are_kept_does_not_change_the_run() {
+    let mut truncations = 0;
+    for seed in 400_450..400_454 {
+        let on_disk = tempfile::tempdir_in("/var/tmp").expect("a folder");
+        let in_memory = run(&*RELEASE, &format!("--seed {seed}"));
+        let arguments = format!("--seed {seed} --dir {}", on_disk.path().display());
+        assert!(run(&*RELEASE, &arguments) == in_memory, "seed {seed}");
+        truncations += in_memory.matches("the leader's log diverges").count();
+    }
+    // A truncation is where file systems differ.
+    assert!(truncations > 0);
+}
+
+#[test]
 fn hours_and_nodes_can_be_chosen() {
     let story = run(&*RELEASE, "--seed 0 --nodes 5 --hours 0.1");
     assert!(story.contains("node 5     ready"));

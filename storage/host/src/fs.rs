@@ -130,6 +130,12 @@ pub fn check_writeback(file: &File) -> io::Result<()> {
     host::with(|host| host.check_writeback(file))
 }
 
+/// Keeps a cut of `file` at `position` from [changing bytes that a socket holds](crate::system::detach_page).
+#[doc(hidden)]
+pub fn detach_page(file: &File, path: &Path, position: u64) -> io::Result<()> {
+    host::with(|host| host.detach_page(file, path, position))
+}
+
 /// Takes a file's pages out of the page cache, at least those from the position `from` on, where the system can. Pages
 /// that are mapped or wait to be written stay.
 pub fn drop_cache(file: &File, from: u64) -> io::Result<()> {

@@ -171,6 +171,12 @@ pub trait Host: Send + Sync + 'static {
         system::check_writeback(file)
     }
 
+    /// See [`crate::fs::detach_page`].
+    #[doc(hidden)]
+    fn detach_page(&self, file: &File, path: &Path, position: u64) -> io::Result<()> {
+        system::detach_page(file, path, position)
+    }
+
     /// See [`crate::fs::drop_cache`].
     fn drop_cache(&self, file: &File, from: u64) -> io::Result<()> {
         system::drop_cache(file, from)

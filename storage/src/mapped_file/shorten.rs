@@ -142,7 +142,7 @@ impl MappedFile {
         for mapping in mappings {
             mapping.keep(&(len as usize..found.len() as usize))?;
         }
-        system::detach_page(&file, &self.path(), len)?;
+        fs::detach_page(&file, &self.path(), len)?;
         let shortened = fs::set_len(&file, len);
         self.note_written(file).and(shortened)
     }

@@ -129,6 +129,11 @@ impl Host for Machine {
         self.disk.check_writeback(file)
     }
 
+    /// Simulated sockets hold copies. What the system does here depends on the real file system, and a seed must not.
+    fn detach_page(&self, _: &File, _: &Path, _: u64) -> io::Result<()> {
+        Ok(())
+    }
+
     fn drop_cache(&self, file: &File, _: u64) -> io::Result<()> {
         self.disk.drop_cache(file)
     }

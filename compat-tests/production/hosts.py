@@ -1,5 +1,5 @@
 """Follows docs/production.md on three machines, and then on a fourth: its settings and every one of its commands.
-The commands for backup and restore come from docs/recovery.md.
+The commands for upgrades come from docs/upgrades.md, and those for backup and restore from docs/recovery.md.
 
 The suite `docker` calls this with the binary, as the first process of new namespaces.
 """
@@ -22,6 +22,7 @@ from records import Writer, in_sync, read, write
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/production.md").read_text()
 RECOVERY = (ROOT / "docs/recovery.md").read_text()
+UPGRADES = (ROOT / "docs/upgrades.md").read_text()
 CLIENT = {"bootstrap.servers": "one:9092,two:9092,three:9092", "log_level": 2}
 SERVER = "--bootstrap-server one:9092"
 SETTINGS = "etc/highwater/server.properties"
@@ -31,7 +32,7 @@ def blocks(text: str, language: str = "sh") -> list[str]:
     return re.findall(rf"```{language}\n(.*?)```", text, re.DOTALL)
 
 
-unused = blocks(PAGE)
+unused = blocks(PAGE) + blocks(UPGRADES)
 
 
 def commands(heading: str, page: str = PAGE) -> list[str]:
@@ -88,11 +89,11 @@ def bind_to_own_name(machine: Machine) -> None:
 
 
 def upgrade(machines: Sequence[Machine]) -> None:
-    restart, under_replicated = commands("A rolling upgrade")
+    restart, under_replicated = commands("Upgrades", UPGRADES)
     for machine in machines:
         machine.run(restart)
     until("no replica is missing", lambda: machines[0].run(under_replicated) == "")
-    for block in commands("Going back to an earlier release"):
+    for block in commands("Going back to an earlier release", UPGRADES):
         machines[0].run(block)
 
 

@@ -33,6 +33,7 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/test-cluster.md", "until api=", "the same"),
     ("docs/test-cluster.md", "curl ", "the same"),
     ("docs/test-cluster.md", "kill $!", "the same"),
+    ("docs/upgrades.md", "", "it needs several machines; `hosts` of the `docker` suite runs all its commands on some"),
 ];
 
 /// How an example is run where the page's text says more than the command.

@@ -11,8 +11,13 @@ const REWRITE: &str = "HIGHWATER_REWRITE_DOCS";
 const HEAD: &str = "\
 # ACL permissions for each API
 
-This page lists the ACL permissions that a client needs for each API when `authorizer.class.name` is set. They are the same as in
-Apache Kafka. The client needs the permission on every resource that its request names.
+With an authorizer, a client needs the same ACLs as in Apache Kafka. This command grants those of a producer and a consumer:
+
+```sh
+highwater acls --bootstrap-server 127.0.0.1:9092 --command-config highwater-data/client.properties --add --allow-principal User:alice --producer --consumer --topic orders --group billing
+```
+
+The client needs the permission on every resource that its request names.
 An ACL that allows Read, Write, Delete or Alter also allows Describe, and one that allows AlterConfigs also allows DescribeConfigs.
 
 A denied request gets the authorization error for the resource type, such as TOPIC_AUTHORIZATION_FAILED, whether or not the resource

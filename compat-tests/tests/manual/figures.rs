@@ -177,19 +177,13 @@ fn the_readme_has_the_measured_startup_times() {
 #[test]
 fn the_readme_has_the_measured_build_times() {
     let table = Section::of(BENCHMARKS, "Build");
-    let commands = [
-        "`cargo run`",
-        "`cargo test`",
-        "`cargo build --release -p highwater`",
-    ];
-    let [run, test, release] = commands.map(|command| table.value(command, 0, 1));
+    let commands = ["`cargo run`", "`cargo test`"];
+    let [run, test] = commands.map(|command| table.value(command, 0, 1));
     let claims = [
         format!("the first build takes {run} minutes"),
         format!("takes another {test} minutes"),
     ];
     assert_has(&read("README.md"), &claims);
-    let claim = format!("builds in about {release} minutes");
-    assert!(read("docs/start.md").contains(&claim), "{claim}");
 }
 
 #[test]

@@ -94,6 +94,8 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("README.md", "cargo run -- --console ", After(IN_CLONE)),
     ("README.md", "cargo run -- --console ", With("--schema-registry")),
 
+    ("docs/compatibility.md", "highwater broker-api-versions ", After("highwater")),
+
     ("docs/configuration.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
     // A node without a container stands in for the one that is not run.
@@ -107,7 +109,9 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
 
     ("docs/groups.md", "highwater console-consumer ", After(BROKER_WITH_ORDERS)),
 
-    ("docs/operations.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --alter --entity-type ", After("
+    ("docs/metrics.md", "curl ", After("highwater --override http.listeners=127.0.0.1:9644")),
+
+    ("docs/operations.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --alter --topic ", After("
         highwater cluster --brokers 3 --override offsets.topic.replication.factor=1
         echo hello | kcat -b 127.0.0.1:9092 -t orders -P
         kcat -b 127.0.0.1:9092 -G billing orders -o beginning -e")),
@@ -135,6 +139,9 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
         cp -r data/1/meta.properties data/1/__cluster_metadata-0 copy-of-1")),
 
     ("docs/replication.md", "highwater playground", With(NO_BROWSER)),
+
+    ("docs/rights.md", "highwater acls ",
+        After("highwater --sasl admin:secret --override authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")),
 
     // The page shows the refusal first, and then the same command after the ACLs.
     ("docs/security.md", "echo hello | kcat $alice -t orders -P\n", FailsWith("Topic authorization failed")),

@@ -81,7 +81,7 @@ enum Command {
     Cluster(cluster::ClusterArguments),
     /// Start a test cluster with free ports, a temporary directory and fault injection; it exits when stdin closes
     TestCluster(test_cluster::TestClusterArguments),
-    /// Run your application under faults, and find where it loses, doubles or reorders records
+    /// Run your application under faults, and find where it loses, duplicates or reorders records
     Drill(Box<highwater_drill::DrillArguments>),
     /// Run a command for the drill, and end all its processes when stdin closes
     #[command(hide = true)]

@@ -186,7 +186,7 @@ impl Log {
             None => {
                 tracing::warn!(
                     file = %path.display(),
-                    "the record of removed tombstones is corrupt; followers that are behind will copy this log anew"
+                    "the record of removed tombstones is corrupt; followers that are behind will copy this log again"
                 );
                 self.write_removals(self.high_watermark().max(self.clean_below()), None)?
             }

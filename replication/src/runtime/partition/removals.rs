@@ -194,7 +194,7 @@ impl Partition {
                 tracing::warn!(
                     topic_partition = %self.topic_partition, log_end_offset = sent.fetch_offset, removed_below = leader.below,
                     "the leader has removed tombstones or transaction markers that this replica has not seen; copying \
-                     the log anew, and keeping the outdated log until then if the disk has room for both"
+                     the log again, and keeping the outdated log until then if the disk has room for both"
                 );
                 // An outdated log has no hole, so that it can be ranked and restored.
                 if let Some(hole) = self.log.first_hole() {
@@ -221,7 +221,7 @@ impl Partition {
         if cuts_compacted && start_offset < end_offset && log.first_hole().is_none() {
             tracing::warn!(
                 topic_partition = %self.topic_partition, offset, compacted_below,
-                "the truncation reaches into the compacted part; copying the log anew, and keeping the outdated log until then"
+                "the truncation reaches into the compacted part; copying the log again, and keeping the outdated log until then"
             );
             // An earlier outdated log may reach beyond the divergence.
             log.set_aside_outdated_log(clock::now_ms())?;

@@ -150,7 +150,7 @@ impl<'a> Loader<'a> {
             // Only a broker that runs lets the user delete the topic. The marker stays, and so does this message.
             Err(error) if error.is::<Diverged>() => {
                 tracing::error!(
-                    "the topic {name} may have only a part of {path}: {Diverged}. To load it anew, delete the topic \
+                    "the topic {name} may have only a part of {path}: {Diverged}. To load it again, delete the topic \
                      and restart; to keep it as it is, delete {}",
                     marker.display()
                 );

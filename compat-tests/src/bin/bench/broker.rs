@@ -38,6 +38,8 @@ pub(crate) enum Setup {
     SharedTls,
     /// A new one on an empty directory in each round.
     Fresh,
+    /// One for the rounds of this workload, on which a new group does not wait for more members.
+    WithoutRebalanceDelay,
     /// Three that have run the earlier workloads too.
     SharedCluster,
     /// Three for the rounds of this workload, with the usual timeouts.
@@ -92,6 +94,9 @@ fn properties(product: Product, setup: Setup) -> Vec<(&'static str, &'static str
     } else {
         // It looks only every 5 s, so the benchmark removes deleted logs itself.
         properties.push(("log.segment.delete.delay.ms", "3600000"));
+    }
+    if setup == Setup::WithoutRebalanceDelay {
+        properties.push(("group.initial.rebalance.delay.ms", "0"));
     }
     if is_paused_between_turns(product, setup) {
         properties.push(("broker.session.timeout.ms", "3600000"));
@@ -151,7 +156,10 @@ impl Bench {
                 let floor = Floor::start(if setup == Setup::SharedCluster { 3 } else { 1 })?;
                 (floor.addresses(), Nodes::Floor(floor))
             }
-            (Some(kind), Setup::Shared | Setup::SharedTls | Setup::Fresh) => {
+            (
+                Some(kind),
+                Setup::Shared | Setup::SharedTls | Setup::Fresh | Setup::WithoutRebalanceDelay,
+            ) => {
                 let mut options = BrokerOptions::new().for_measurement(KAFKA_HEAP_MIB);
                 if setup == Setup::SharedTls {
                     let tls = tls_address.insert(([127, 0, 0, 1], free_port()?).into());

@@ -23,6 +23,8 @@ pub(crate) struct Goal {
     pub(crate) base: Base,
     factor: f64,
     is_upper_bound: bool,
+    /// Otherwise only the median is judged.
+    pub(crate) is_for_every_round: bool,
 }
 
 pub(crate) fn at_most(figure: &'static str, factor: f64, base: Base) -> Goal {
@@ -31,6 +33,7 @@ pub(crate) fn at_most(figure: &'static str, factor: f64, base: Base) -> Goal {
         base,
         factor,
         is_upper_bound: true,
+        is_for_every_round: false,
     }
 }
 
@@ -42,6 +45,13 @@ pub(crate) fn at_least(figure: &'static str, factor: f64, base: Base) -> Goal {
 }
 
 impl Goal {
+    pub(crate) fn in_every_round(self) -> Self {
+        Self {
+            is_for_every_round: true,
+            ..self
+        }
+    }
+
     pub(crate) fn is_met(&self, value: f64, base: f64) -> bool {
         if self.is_upper_bound {
             value <= self.factor * base
@@ -71,6 +81,10 @@ impl fmt::Display for Goal {
             Base::Kafka => write!(f, "ratio {sign} {factor}"),
             Base::Floor => write!(f, "{sign} {factor} × floor"),
             Base::Figure(name) | Base::Workload(name) => write!(f, "{sign} {factor} × {name}"),
+        }?;
+        if self.is_for_every_round {
+            f.write_str(" in every round")?;
         }
+        Ok(())
     }
 }

@@ -172,6 +172,7 @@ fn main() -> Result<()> {
                 .rate
                 .map_or(Settings::DEFAULT_RATE, NonZeroU32::get),
             scale: arguments.scale,
+            phase: 0.0,
         };
         let mut section = Section::new(workload.name, &workload.goals);
         if arguments.scale != 1.0 {

@@ -231,7 +231,15 @@ impl Report {
             Base::Figure(name) => section.row(name)?.highwater.median()?,
             Base::Workload(name) => self.median(name, &row.name, Product::Highwater)?,
         };
-        Some(goal.is_met(row.highwater.median()?, base))
+        let median = row.highwater.median()?;
+        Some(if goal.is_for_every_round {
+            row.highwater
+                .0
+                .iter()
+                .all(|value| goal.is_met(*value, base))
+        } else {
+            goal.is_met(median, base)
+        })
     }
 }
 
@@ -310,6 +318,16 @@ mod tests {
         report.push(section);
         let line = "| a | p99, µs | 200 (100–900) | 4,000 | 0.050 | 80.0 | 2.50 | ratio ≤ 0.1; ≥ 201; ≤ 2 × floor | met; not met; not met |";
         assert_eq!(report.table(None, true).lines().nth(2), Some(line));
+    }
+
+    #[test]
+    fn one_slow_round_misses_a_goal_for_every_round() {
+        let goals = [899.0, 900.0].map(|most| at_most("p99", most, Base::Unit).in_every_round());
+        let mut report = Report::default();
+        report.push(section("a", &goals, &[100.0, 900.0, 200.0], &[]));
+        let table = report.table(None, true);
+        let verdicts = "| ≤ 899 in every round; ≤ 900 in every round | not met; met |";
+        assert!(table.contains(verdicts), "{table}");
     }
 
     #[test]

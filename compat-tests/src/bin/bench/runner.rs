@@ -49,6 +49,7 @@ impl Runner {
             self.found_rates.insert((setup, search.load), settings.rate);
         }
         for round in 0..rounds {
+            settings.phase = (round as f64 + 0.5) / rounds as f64;
             for &product in products.iter().cycle().skip(round).take(products.len()) {
                 let figures = self.turn(product, setup, section, |bench| {
                     let figures = (workload.run)(bench, &settings);

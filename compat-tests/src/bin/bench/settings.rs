@@ -1,4 +1,4 @@
-//! What the command line says about a workload.
+//! What the command line and the runner say about a round of a workload.
 
 use std::time::Duration;
 
@@ -12,6 +12,8 @@ pub(crate) struct Settings {
     /// Requests a second of the open loop.
     pub(crate) rate: u32,
     pub(crate) scale: f64,
+    /// When to act within the period of a client's timer. The rounds are spread evenly from 0 to 1.
+    pub(crate) phase: f64,
 }
 
 impl Settings {

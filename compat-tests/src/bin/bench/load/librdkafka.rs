@@ -39,15 +39,21 @@ pub(crate) fn produce_slowly(
     rate: usize,
     records: usize,
 ) -> Result<f64> {
-    let client = Client::ConfluentKafka.name();
-    let sources = client_sources(client);
-    let mut command = Command::new(python(client, &sources)?);
+    let mut command = script("slow_producers.py")?;
     command
-        .arg(sources.join("slow_producers.py"))
         .args([&topic.leaders[0].to_string(), &topic.name])
         .arg(file)
         .args([producers, rate, records].map(|number| number.to_string()));
     Ok(run(&mut command)?.trim().parse()?)
+}
+
+/// The command that runs one of the scripts for confluent-kafka.
+pub(crate) fn script(name: &str) -> Result<Command> {
+    let client = Client::ConfluentKafka.name();
+    let sources = client_sources(client);
+    let mut command = Command::new(python(client, &sources)?);
+    command.arg(sources.join(name));
+    Ok(command)
 }
 
 fn kcat(topic: &Topic) -> Command {

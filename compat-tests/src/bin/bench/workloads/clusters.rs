@@ -19,15 +19,21 @@ pub(crate) enum Victim {
     ActiveController,
 }
 
+impl Victim {
+    pub(crate) fn node_in(self, cluster: &Cluster) -> Result<i32> {
+        let active = cluster.quorum(1)?.leader;
+        Ok(match self {
+            Self::StandbyController => active % 3 + 1,
+            Self::ActiveController => active,
+        })
+    }
+}
+
 /// From the `kill -9` of a leader to the first write that another one acknowledges.
 pub(crate) fn fail_over(bench: &mut Bench, _: &Settings, victim: Victim) -> Result<Vec<Figure>> {
     let topic = bench.create_topic(3, &[])?;
     let cluster = bench.cluster()?;
-    let active = cluster.quorum(1)?.leader;
-    let leader = match victim {
-        Victim::StandbyController => active % 3 + 1,
-        Victim::ActiveController => active,
-    };
+    let leader = victim.node_in(cluster)?;
     let frame = produce::frame(
         &topic,
         leader as usize - 1,

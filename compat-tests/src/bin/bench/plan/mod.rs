@@ -1,5 +1,7 @@
 //! The workloads by name, and their goals.
 
+mod waits;
+
 use std::time::Duration;
 
 use crate::broker::Setup;
@@ -11,7 +13,6 @@ use crate::goal::{at_least, at_most};
 use crate::load::PERCENTILES;
 use crate::load::produce::ProduceLoad;
 use crate::workload::{RateSearch, Workload, with, workload};
-use crate::workloads::clusters::Victim;
 use crate::workloads::groups::{self, Interval};
 use crate::workloads::real_clients::{self, CODECS, Client};
 use crate::workloads::transactions::{self, TransactionLoad};
@@ -57,6 +58,7 @@ pub(crate) fn all() -> Vec<Workload> {
         growth(),
         distances(),
         vec![many_schemas()],
+        waits::all(),
         without_goals(),
     ];
     parts.into_iter().flatten().collect()
@@ -149,7 +151,9 @@ fn fetches() -> Vec<Workload> {
             .seconds(3.0)
             .goal(at_most("broker CPU", 0.6, Kafka)),
         near_floor(with("fetch-6-cached", Shared, fetch::from_cache, 6)).seconds(3.0),
-        workload("fetch-6-disk", Shared, fetch::from_disk).goal(at_least("throughput", 1.0, Kafka)),
+        workload("fetch-6-disk", Shared, fetch::from_disk)
+            .goal(at_least("throughput", 1.0, Kafka))
+            .goal(at_most("p99", 1.0, Kafka)),
         workload("fetch-old", Shared, fetch::beside_producer)
             .seconds(1.0)
             .goal(at_most("produce beside it p999", 1.0, Kafka)),
@@ -284,7 +288,7 @@ fn three_brokers() -> Vec<Workload> {
             .goal(at_least("requests", 0.4, Base::Workload(UNSYNCED)))
             .in_little_memory(),
         produce("cluster-produce-64k", LARGE)
-            .goal(at_most("broker CPU", NEAR_FLOOR, Floor))
+            .goal(at_most("broker CPU", 1.25, Floor))
             .in_little_memory(),
         produce(
             "cluster-produce-16k-one-connection",
@@ -473,11 +477,6 @@ fn many_schemas() -> Workload {
 }
 
 fn without_goals() -> Vec<Workload> {
-    let fail_over = |name, victim| {
-        with(name, OwnCluster, clusters::fail_over, victim)
-            .rounds(5)
-            .fair_when_cold()
-    };
     vec![
         workload("ready-empty", Fresh, idle::ready_empty)
             .seconds(3.0)
@@ -489,8 +488,6 @@ fn without_goals() -> Vec<Workload> {
         with("partitions-1000", Fresh, restarts::partitions, 1000).rounds(2),
         with("partitions-10000", Fresh, restarts::partitions, 10_000).rounds(1),
         workload("memory-steady", Fresh, produce::memory_steady).rounds(1),
-        fail_over("cluster-fail-over", Victim::StandbyController),
-        fail_over("cluster-controller-fail-over", Victim::ActiveController),
         workload("cluster-catch-up", OwnCluster, clusters::catch_up).rounds(2),
     ]
 }

@@ -2,7 +2,7 @@
 
     fail_over.py SERVERS TOPIC PARTITION LEADER_PID SIGNAL_NUMBER PHASE
 
-librdkafka looks for missing leaders once a second. PHASE, from 0 to 1, is when in that second the leader gets the signal.
+librdkafka looks for missing leaders once a second. PHASE, from 0 to 1, is when in that second the signal is sent.
 Prints the longest delays in milliseconds, as JSON pairs of a name and a value.
 """
 
@@ -18,6 +18,7 @@ from collections.abc import Callable
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
 
 SECONDS_BETWEEN_RECORDS = 0.01
+SMALL_BACKLOG = 3
 POLL_SECONDS = 0.002
 PATIENCE_SECONDS = 120
 
@@ -71,6 +72,9 @@ class Stream:
         )
         self.sent_at.append(now)
 
+    def delivered(self) -> int:
+        return min(len(self.acknowledged_at), len(self.consumed_at))
+
     def longest_ms(self, numbers: range, arrived_at: dict[int, float]) -> float:
         return 1000 * max(arrived_at[number] - self.sent_at[number] for number in numbers)
 
@@ -95,11 +99,12 @@ def main() -> None:
 
     stream = Stream(servers, topic, partition)
     stream.run_until_delivered(range(1))
-    stream.run_until_delivered(range(len(stream.sent_at)))
+    # A broker that has just started may fall behind, which is not to count as failover.
+    stream.run_until("the brokers keep up", lambda: len(stream.sent_at) - stream.delivered() <= SMALL_BACKLOG)
     age = time.monotonic() - stream.created_at
     stream.run_for(math.ceil(age) + phase - age)
 
-    first_under_way = min(len(stream.acknowledged_at), len(stream.consumed_at))
+    first_under_way = stream.delivered()
     os.kill(leader_pid, signal_number)
     stream.run_until("the leader has ended", lambda: has_ended(leader))
     # A client may lose the new leader again at its next tick.

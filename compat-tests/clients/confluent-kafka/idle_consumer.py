@@ -49,6 +49,8 @@ def main() -> None:
     times: list[tuple[str, float]] = []
 
     producer = Producer({"bootstrap.servers": servers})
+    # The first such call imports Python modules, which takes longer than the request.
+    producer.list_topics(topic, PATIENCE_SECONDS)
     producer.produce(topic, "the only record")
     if producer.flush(PATIENCE_SECONDS):
         sys.exit("the record was not acknowledged")

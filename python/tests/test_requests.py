@@ -6,7 +6,7 @@ import pytest
 from confluent_kafka import OFFSET_BEGINNING, OFFSET_INVALID, KafkaError, KafkaException, TopicPartition
 
 from clients import GLANCE_S, HOUR_MS, PATIENCE_S, begin_send, commit, committed, receive, send, try_send, until
-from highwater import CallError, RequestFault, RequestPartition
+from highwater import CallError, Request, RequestFault, RequestPartition
 from wire import produce_to_partitions
 
 pytestmark = pytest.mark.highwater(topics=["t:2", "other"])
@@ -25,6 +25,15 @@ def test_a_failed_produce_writes_nothing(cluster, clients, error):
     assert try_send(producer, "refused") == KafkaError.INVALID_RECORD
     send(producer, "taken")
     assert clients.read() == ["taken"]
+
+
+def test_requests_are_equal_whenever_they_were_sent(cluster, clients):
+    cluster.fail_requests("Produce", "NOT_ENOUGH_REPLICAS", count=2)
+    send(clients.producer(), "taken")
+    first, second, last = [request for request in cluster.requests() if request.api == "Produce"]
+    assert first == second != last
+    assert first.id < second.id
+    assert last == Request(last.broker, "Produce", last.version, last.client_id, ["t"], None, None)
 
 
 def test_a_producer_retries_as_often_as_it_is_refused(cluster, clients):

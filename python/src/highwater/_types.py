@@ -203,6 +203,8 @@ class RequestPartition:
 class Request:
     """A request of a client.
 
+    `==` compares the fields from `broker` to `fault`, so a retry can equal its first attempt. `id` tells them apart.
+
     Attributes:
         topics: The first 16 topics that it names.
         error: Kafka's name of the first error in its response. None without an error, and while there is no response.
@@ -222,10 +224,10 @@ class Request:
     topics: list[str]
     error: str | None
     fault: Literal["fail", "delay", "disconnect", "hold"] | None
-    id: int = 0
-    time: int = 0
-    group: str | None = None
-    transactional_id: str | None = None
-    commit: bool | None = None
-    answered: bool = False
-    partitions: list[RequestPartition] = field(default_factory=list)
+    id: int = field(default=0, compare=False)
+    time: int = field(default=0, compare=False)
+    group: str | None = field(default=None, compare=False)
+    transactional_id: str | None = field(default=None, compare=False)
+    commit: bool | None = field(default=None, compare=False)
+    answered: bool = field(default=False, compare=False)
+    partitions: list[RequestPartition] = field(default_factory=list, compare=False)

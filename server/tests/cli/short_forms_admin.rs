@@ -78,6 +78,17 @@ fn a_name_means_only_that_topic_and_each_change_is_named() {
 }
 
 #[test]
+fn a_missing_topic_is_reported_once() {
+    let broker = Broker::start("");
+    for action in ["describe", "delete", "alter --partitions 2"] {
+        let output = broker.try_with(&format!("topics {action} nope"), b"");
+        let said = stderr(&output) + &String::from_utf8_lossy(&output.stdout);
+        assert_eq!(said.matches("nope").count(), 1, "{said}");
+        assert_eq!(output.status.code(), Some(1));
+    }
+}
+
+#[test]
 fn the_lag_includes_partitions_without_a_commit() {
     let broker = broker_with_groups();
     let server = broker.running.address("://");

@@ -14,38 +14,9 @@ pub(super) async fn chosen(
     arguments: &TopicsArguments,
     cluster: &Cluster,
 ) -> Result<Vec<TopicListing>> {
-    let read = match arguments.style {
-        Style::Kafka => TopicPattern::new,
-        Style::Short => TopicPattern::with_exact_names,
-    };
-    let pattern = arguments.topic.as_deref().map(read).transpose()?;
-    let mut topics = cluster.list_topics().await?;
-    if let Some(pattern) = pattern {
-        warn_of_missing(pattern.names(), &topics)?;
-        topics.retain(|topic| pattern.matches(&topic.name));
-    }
-    topics.retain(|topic| !(arguments.exclude_internal && is_internal(&topic.name)));
+    let (topics, missing) = select(arguments, cluster.list_topics().await?)?;
+    missing.iter().for_each(Missing::warn);
     Ok(topics)
-}
-
-/// Warns of each of `names` that is not among `topics`, which a list of several names would otherwise hide.
-fn warn_of_missing(names: &[String], topics: &[TopicListing]) -> Result<()> {
-    for name in names {
-        if topics.iter().any(|topic| topic.name == *name) {
-            continue;
-        }
-        let pattern = TopicPattern::new(name)?;
-        warn(
-            &match topics.iter().find(|topic| pattern.matches(&topic.name)) {
-                Some(other) => format!(
-                    "No topic is named {name}. For a regular expression that matches {}, write '({name})'.",
-                    other.name
-                ),
-                None => format!("No topic is named {name}."),
-            },
-        );
-    }
-    Ok(())
 }
 
 /// Like [`chosen`], but fails if `--topic` matches no topic, unless `--if-exists` is given.
@@ -53,12 +24,66 @@ pub(super) async fn existing(
     arguments: &TopicsArguments,
     cluster: &Cluster,
 ) -> Result<Vec<TopicListing>> {
-    let topics = chosen(arguments, cluster).await?;
+    let (topics, missing) = select(arguments, cluster.list_topics().await?)?;
     match arguments.topic.as_deref() {
-        Some("") if arguments.style == Style::Kafka => Ok(topics),
+        Some("") if arguments.style == Style::Kafka => {}
         Some(topic) if topics.is_empty() && !arguments.if_exists => {
-            bail!("Topic '{topic}' does not exist as expected")
+            let advice = String::from_iter(missing.iter().filter_map(Missing::advice));
+            bail!("Topic '{topic}' does not exist as expected{advice}")
         }
-        _ => Ok(topics),
+        _ => missing.iter().for_each(Missing::warn),
+    }
+    Ok(topics)
+}
+
+fn select(
+    arguments: &TopicsArguments,
+    mut topics: Vec<TopicListing>,
+) -> Result<(Vec<TopicListing>, Vec<Missing>)> {
+    let read = match arguments.style {
+        Style::Kafka => TopicPattern::new,
+        Style::Short => TopicPattern::with_exact_names,
+    };
+    let mut missing = Vec::new();
+    if let Some(pattern) = arguments.topic.as_deref().map(read).transpose()? {
+        for name in pattern.names() {
+            if topics.iter().all(|topic| topic.name != *name) {
+                missing.push(Missing::among(&topics, name)?);
+            }
+        }
+        topics.retain(|topic| pattern.matches(&topic.name));
+    }
+    topics.retain(|topic| !(arguments.exclude_internal && is_internal(&topic.name)));
+    Ok((topics, missing))
+}
+
+/// A name that no topic has, which a list of several names would otherwise hide.
+struct Missing {
+    name: String,
+    /// A topic that the name matches as a regular expression.
+    similar: Option<String>,
+}
+
+impl Missing {
+    fn among(topics: &[TopicListing], name: &str) -> Result<Self> {
+        let pattern = TopicPattern::new(name)?;
+        let similar = topics.iter().find(|topic| pattern.matches(&topic.name));
+        Ok(Self {
+            name: name.to_owned(),
+            similar: similar.map(|topic| topic.name.clone()),
+        })
+    }
+
+    /// A sentence to append to one that lacks its full stop.
+    fn advice(&self) -> Option<String> {
+        let (name, similar) = (&self.name, self.similar.as_ref()?);
+        Some(format!(
+            ". For a regular expression that matches {similar}, write '({name})'"
+        ))
+    }
+
+    fn warn(&self) {
+        let advice = self.advice().unwrap_or_default();
+        warn(&format!("No topic is named {}{advice}.", self.name));
     }
 }

@@ -53,6 +53,10 @@ impl SchemaFiles {
             |it: &&Outcome<'_>| is_settled(it) || matches!(it.verdict, Verdict::Compatible { .. });
         let fitting = compared.iter().map(|it| &it.0).filter(fits);
         let fitting = HashSet::<_>::from_iter(fitting.map(|it| it.file.subject.clone()));
+        let registered = registered_subjects(
+            own.iter()
+                .chain(compared.iter().map(|(outcome, _)| outcome)),
+        );
         let mut counted = Vec::new();
         for (
             outcome,
@@ -74,6 +78,10 @@ impl SchemaFiles {
                 && fitting.contains(&outcome.file.subject)
             {
                 Some("another file is that subject's latest version".to_owned())
+            } else if matches!(outcome.verdict, Verdict::Incompatible(_)) {
+                // A breaking change moves to a new topic, and the old topic keeps its subject.
+                let home = registered.get(&outcome.file.subject);
+                home.map(|home| format!("it is already registered under {home}"))
             } else {
                 None
             };
@@ -177,4 +185,14 @@ impl SchemaFiles {
         }
         holders
     }
+}
+
+/// For the own subject of each unchanged file, a subject that already has the file as a version.
+fn registered_subjects<'a>(
+    outcomes: impl Iterator<Item = &'a Outcome<'a>>,
+) -> HashMap<String, String> {
+    outcomes
+        .filter(|outcome| matches!(outcome.verdict, Verdict::Known { .. }))
+        .map(|outcome| (outcome.file.subject.clone(), outcome.subject.clone()))
+        .collect()
 }

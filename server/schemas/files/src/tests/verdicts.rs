@@ -57,23 +57,15 @@ fn a_file_is_checked_against_every_subject_that_holds_its_type() {
         let [old, new] = [old, new].map(|it| text.replace("TYPE", it));
         let [a, b, c, own, fresh] = ["a-value", "b-key", "c-value", "pay", "new-value"]
             .map(|it| format!("{it}.{extension}"));
-        let registry = InMemory::with(&[
-            (&*a, &old),
-            (&*b, &new),
-            (&*c, &old.replace("Pay", "Other")),
-        ]);
+        let registry = InMemory::with(&[(&*a, &old), (&*c, &old.replace("Pay", "Other"))]);
         let (lines, warnings) = registry.check(&[(&*own, &new)]);
-        assert_eq!(lines.len(), 2, "{lines:?}");
+        assert_eq!(lines.len(), 1, "{lines:?}");
         assert!(
             warnings.contains("compared with a-value, because that holds"),
             "{warnings}"
         );
         assert!(
             lines[0].starts_with("incompatible with a-value"),
-            "{lines:?}"
-        );
-        assert!(
-            lines[1].starts_with("is already version 1 of b-key"),
             "{lines:?}"
         );
 
@@ -83,6 +75,14 @@ fn a_file_is_checked_against_every_subject_that_holds_its_type() {
             lines,
             ["valid; there is no subject new-value to compare it with"]
         );
+        assert!(
+            warnings.contains("incompatible with a-value, which also"),
+            "{warnings}"
+        );
+
+        register(&registry, &read("", &[(&*b, &new)]).unwrap());
+        let (lines, warnings) = registry.check(&[(&*own, &new)]);
+        assert_eq!(lines, ["is already version 1 of b-key, with id 3"]);
         assert!(
             warnings.contains("incompatible with a-value, which also"),
             "{warnings}"

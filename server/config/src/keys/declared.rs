@@ -179,7 +179,7 @@ settings! {
         "create.topics": Text = "" => "Topics that a broker creates at startup unless they exist, as a comma-separated list of name[:partitions[:replicas]][:cleanup.policy][:key=value]... If the value begins with `?`, an entry on its first line that cannot be created only causes a warning. Not in Apache Kafka.";
         "create.topics.separator": Text = "," => "Separator between the entries of `create.topics`, in addition to spaces and newlines. Not in Apache Kafka.";
         "initial.records": Text = "" => "Files of JSON lines with which a broker fills topics that have never had a record, as a comma-separated list of files named TOPIC.jsonl, folders of such files, or TOPIC=FILE. Not in Apache Kafka.";
-        "initial.schemas": Text = "" => "Schemas that a broker registers at startup, as a comma-separated list of .avsc, .proto and .json files, folders of them, or TOPIC=FILE. Needs `schema.registry.listeners`. Not in Apache Kafka.";
+        "initial.schemas": Text = "" => "Schemas that a broker registers at startup, as a comma-separated list of Avro, Protobuf and JSON Schema files, folders of them, or TOPIC=FILE. Needs `schema.registry.listeners`. Not in Apache Kafka.";
         "num.partitions" as num_partitions: Int = "1", at_least(1) => "Default number of partitions of a new topic. The controller's value applies. A value set on a broker applies only to the topics that this broker auto-creates.";
         "default.replication.factor" as default_replication_factor: Int = "1" => "Default replication factor of a new topic. The controller's value applies. A value set on a broker applies only to the topics that this broker auto-creates.",
             requires |factor| factor >= 1, "a whole number from 1 to 32767 is expected";

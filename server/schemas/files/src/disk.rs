@@ -9,18 +9,18 @@ use highwater_host::text::decode_mostly_utf8;
 use highwater_schema_formats::{Format, Names};
 
 use crate::error::{Cause, Result, at};
+use crate::format::{Extension, detect, is_meant_as_avro};
 use crate::json_file::Export;
 
 /// The most that a registry takes in one request.
 pub(crate) const MAX_FILE_BYTES: u64 = 8 << 20;
 
+/// How a data file of Avro begins.
+const AVRO_MAGIC: &[u8] = b"Obj\x01";
+
+/// The format that a file's extension suggests.
 pub(crate) fn format_of(path: &Path) -> Option<Format> {
-    match &*path.extension()?.to_str()?.to_ascii_lowercase() {
-        "avsc" => Some(Format::Avro),
-        "json" => Some(Format::Json),
-        "proto" => Some(Format::Protobuf),
-        _ => None,
-    }
+    Extension::of(path).map(Extension::format)
 }
 
 /// The schema in a file.
@@ -32,11 +32,17 @@ pub(crate) struct Source {
     pub(crate) export: Option<Export>,
 }
 
-/// Reads a file in whichever encoding and with whichever line ends it was saved. `format` is that of its extension.
-pub(crate) fn read(path: &Path, mut format: Format) -> Result<Source> {
+/// Reads a file in whichever encoding and with whichever line ends it was saved.
+fn read_text(path: &Path) -> Result<String> {
     let mut bytes = Vec::new();
     let mut file = fs::open(path).map_err(at(path))?.take(MAX_FILE_BYTES + 1);
-    if file.read_to_end(&mut bytes).map_err(at(path))? as u64 > MAX_FILE_BYTES {
+    let mut start = file.by_ref().take(AVRO_MAGIC.len() as u64);
+    start.read_to_end(&mut bytes).map_err(at(path))?;
+    if bytes == AVRO_MAGIC {
+        return Err(Cause::AvroData.at(path));
+    }
+    file.read_to_end(&mut bytes).map_err(at(path))?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
         return Err(Cause::TooLarge(MAX_FILE_BYTES).at(path));
     }
     let text = decode_mostly_utf8(&bytes)
@@ -44,17 +50,20 @@ pub(crate) fn read(path: &Path, mut format: Format) -> Result<Source> {
     let text = text
         .trim_start_matches('\u{feff}')
         .trim_end_matches('\u{1a}');
-    let mut text = text.replace("\r\n", "\n").replace('\r', "\n");
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+/// Reads a schema, which has the `presumed` format unless its text shows another.
+pub(crate) fn read(path: &Path, presumed: Option<Format>) -> Result<Source> {
+    let mut text = read_text(path)?;
     let mut export = Export::parse(&text).map_err(at(path))?;
-    if let Some(export) = &mut export {
-        let name = export.schema_type.as_deref().unwrap_or("AVRO");
-        format = name.parse::<Format>().map_err(at(path))?;
+    let format = if let Some(export) = &mut export {
         text = std::mem::take(&mut export.schema);
-    } else if format == Format::Json
-        && Names::of(Format::Avro, &text).is_ok_and(|it| !it.defined.is_empty())
-    {
-        return Err(Cause::AvroAsJson.at(path));
-    }
+        let name = export.schema_type.as_deref().unwrap_or("AVRO");
+        name.parse::<Format>().map_err(at(path))?
+    } else {
+        detect(&text, presumed).ok_or_else(|| Cause::UnknownFormat.at(path))?
+    };
     let names = Names::of(format, &text).map_err(|error| match export {
         Some(_) => Cause::InvalidExport(error).at(path),
         None => Cause::Invalid(error).at(path),
@@ -69,12 +78,12 @@ pub(crate) fn read(path: &Path, mut format: Format) -> Result<Source> {
 
 /// The schemas in and below `folder`, in order, and the errors of folders that cannot be listed. Hidden entries belong
 /// to editors, to git or to Kubernetes.
-pub(crate) fn list(folder: &Path) -> Vec<Result<(PathBuf, Format)>> {
+pub(crate) fn list(folder: &Path) -> Vec<Result<PathBuf>> {
     let (mut found, mut visited) = (Vec::new(), HashSet::new());
     let mut waiting = vec![folder.to_owned()];
     while let Some(path) = waiting.pop() {
         if !or_current(&path).is_dir() {
-            found.extend(format_of(&path).map(|format| Ok((path, format))));
+            found.extend(may_have_schema(&path).then_some(Ok(path)));
         } else if visited.insert(real(&path)) {
             match visible_entries(&path) {
                 Ok(entries) => waiting.extend(entries.into_iter().rev()),
@@ -83,6 +92,13 @@ pub(crate) fn list(folder: &Path) -> Vec<Result<(PathBuf, Format)>> {
         }
     }
     found
+}
+
+fn may_have_schema(path: &Path) -> bool {
+    match Extension::of(path) {
+        Some(Extension::Avro) => read_text(path).is_ok_and(|text| is_meant_as_avro(&text)),
+        other => other.is_some(),
+    }
 }
 
 fn visible_entries(folder: &Path) -> Result<Vec<PathBuf>> {

@@ -21,16 +21,18 @@ pub(crate) enum Cause {
     Io(#[from] io::Error),
     #[error("line {0}: {1}")]
     Encoding(usize, String),
-    #[error("a schema's file must end in .avsc, .proto or .json")]
-    UnknownExtension,
-    #[error("the folder has no .avsc, .proto or .json file with a schema")]
+    #[error("this is not a schema in Avro's JSON form, Protobuf or JSON Schema")]
+    UnknownFormat,
+    #[error("a schema is read more than once, so it must be in a regular file")]
+    NotRegular,
+    #[error("the folder has no .avsc, .avro, .proto or .json file with a schema")]
     NoSchemas,
     #[error("the file is larger than {0} bytes")]
     TooLarge(u64),
     #[error(transparent)]
     Invalid(#[from] highwater_schema_formats::Error),
-    #[error("this is an Avro schema, and a .json file is read as JSON Schema: rename it to .avsc")]
-    AvroAsJson,
+    #[error("this is an Avro data file, not a schema: `avro-tools getschema` prints its schema")]
+    AvroData,
     #[error(
         "this looks like data, not like a schema. If it is a JSON Schema, give it a \"$schema\" or a \"type\""
     )]

@@ -7,6 +7,7 @@ use highwater_schema_formats::{Format, Import, Names, Origin, Schema};
 
 use crate::disk::{self, Source, below, folder_of, real};
 use crate::error::{Cause, Result, at};
+use crate::format::{Extension, may_be_avro};
 use crate::json_file::{Export, Meaning};
 use crate::outcome::some_of;
 use crate::search::Search;
@@ -39,7 +40,7 @@ pub struct SchemaFile {
 /// A file that the user has named, by itself or by its folder.
 struct Given<'a> {
     path: PathBuf,
-    /// That of the extension.
+    /// Counts unless the text shows another.
     format: Format,
     /// From `TOPIC=FILE` or `--subject`.
     subject: Option<String>,
@@ -119,7 +120,7 @@ impl SchemaFiles {
         };
         // All references first, so that a file that is also imported or bound gets no subject by its type or path.
         for file in &given {
-            reader.references(file, &disk::read(&file.path, file.format)?)?;
+            reader.references(file, &disk::read(&file.path, Some(file.format))?)?;
         }
         let imported = reader.read.files.iter().map(|it| &it.path);
         let bound = given.iter().filter(|it| it.subject.is_some());
@@ -213,19 +214,22 @@ fn files_of<'a>(
     let is_folder = path.metadata().map_err(at(path))?.is_dir();
     let found = if is_folder {
         let mut found = disk::list(path).into_iter().collect::<Result<Vec<_>>>()?;
-        found.retain(|(file, _)| !Names::is_built_in(&below(path, file)));
-        found
+        found.retain(|file| !Names::is_built_in(&below(path, file)));
+        without_copies(found, warnings)?
+    } else if path.is_file() {
+        vec![path.to_owned()]
     } else {
-        let format = disk::format_of(path).ok_or_else(|| Cause::UnknownExtension.at(path))?;
-        vec![(path.to_owned(), format)]
+        return Err(Cause::NotRegular.at(path));
     };
     let (mut files, mut skipped) = (Vec::new(), Vec::new());
-    for (file, format) in found {
-        match meaning(&file, format)? {
+    for file in found {
+        let mut source = disk::read(&file, disk::format_of(&file))?;
+        match meaning(&source) {
             Meaning::Data if is_folder && topic_subject(&file).is_none() => {
                 skipped.push(file.display().to_string());
                 continue;
             }
+            Meaning::Data if may_be_avro(&source.text) => source.format = Format::Avro,
             Meaning::Data => return Err(Cause::Data.at(&file)),
             Meaning::Doubtful => warnings.push(format!(
                 "{} is read as a JSON Schema, but it has no \"$schema\" or \"type\". If it is data, that schema may accept \
@@ -234,7 +238,7 @@ fn files_of<'a>(
             )),
             Meaning::Schema => {}
         }
-        files.push((file, format));
+        files.push((file, source.format));
     }
     if files.is_empty() {
         return Err(Cause::NoSchemas.at(path));
@@ -248,15 +252,46 @@ fn files_of<'a>(
     Ok((if is_folder { path } else { folder_of(path) }, files))
 }
 
-fn meaning(path: &Path, format: Format) -> Result<Meaning> {
-    if format != Format::Json {
-        return Ok(Meaning::Schema);
+/// Leaves out each `.avro` file that would get the subject of an `.avsc` file. Projects keep such a copy for Datagen.
+fn without_copies(mut files: Vec<PathBuf>, warnings: &mut Vec<String>) -> Result<Vec<PathBuf>> {
+    let subjects = |extension| {
+        let mut subjects = Vec::new();
+        for file in files
+            .iter()
+            .filter(|file| Extension::of(file) == Some(extension))
+        {
+            let subject = match topic_subject(file) {
+                Some(subject) => Some(subject.to_owned()),
+                None => disk::read(file, Some(Format::Avro))?.names.own,
+            };
+            subjects.extend(subject.map(|subject| (subject, file.clone())));
+        }
+        Result::<_>::Ok(subjects)
+    };
+    let candidates = subjects(Extension::Avro)?;
+    if candidates.is_empty() {
+        return Ok(files);
     }
-    let source = disk::read(path, format)?;
-    Ok(match source.export {
-        Some(_) => Meaning::Schema,
-        None => Meaning::of(&source.text),
-    })
+    let originals = HashMap::<_, _>::from_iter(subjects(Extension::Avsc)?);
+    for (subject, copy) in candidates {
+        if let Some(original) = originals.get(&subject) {
+            warnings.push(format!(
+                "Skipped {}, because {} has the same subject.",
+                copy.display(),
+                original.display()
+            ));
+            files.retain(|file| *file != copy);
+        }
+    }
+    Ok(files)
+}
+
+fn meaning(source: &Source) -> Meaning {
+    if source.format == Format::Json && source.export.is_none() {
+        Meaning::of(&source.text)
+    } else {
+        Meaning::Schema
+    }
 }
 
 type Target<'a> = (&'a str, PathBuf, Option<&'a str>);
@@ -272,7 +307,7 @@ struct Reader {
 impl Reader {
     /// Adds a file after its references, unless it is there, and returns its index.
     fn add(&mut self, given: &Given<'_>, subject: Option<&str>) -> Result<usize> {
-        let (path, source) = (&given.path, disk::read(&given.path, given.format)?);
+        let (path, source) = (&given.path, disk::read(&given.path, Some(given.format))?);
         let (format, export) = (source.format, source.export.as_ref());
         let type_name = source
             .names

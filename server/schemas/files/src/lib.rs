@@ -1,4 +1,4 @@
-//! Schemas in `.avsc`, `.proto` and `.json` files, for `highwater schemas` and `initial.schemas`.
+//! Schemas in files, for `highwater schemas` and `initial.schemas`.
 //!
 //! [`SchemaFiles::read`] follows the references on disk, and parses every schema without a registry. Checking and
 //! registering then use only Confluent's API, through [`Registry`]. [`json_lines`] encodes and decodes files of
@@ -14,6 +14,7 @@ mod check;
 mod disk;
 mod error;
 mod files;
+mod format;
 mod holders;
 mod json_file;
 pub mod json_lines;

@@ -9,12 +9,13 @@ use percent_encoding::percent_decode_str;
 
 use crate::disk::{self, Source, folder_of, or_current, real};
 use crate::error::{Cause, Result};
+use crate::format::Extension;
 
 pub(crate) struct Search {
     /// The folders to look in, besides that of the file that refers.
     roots: Vec<PathBuf>,
     /// What the files in and below a folder define. Read only when a reference needs it.
-    catalogues: HashMap<(PathBuf, Format), Catalogue>,
+    catalogues: HashMap<(PathBuf, Extension), Catalogue>,
 }
 
 type Catalogue = Vec<Result<(PathBuf, Source)>>;
@@ -40,8 +41,8 @@ impl Search {
             .into_iter()
             .chain(roots)
             .find_map(|folder| {
-                let entry = self.catalogues.entry((folder.to_owned(), Format::Json));
-                let files = entry.or_insert_with(|| catalogue(folder, Format::Json));
+                let entry = self.catalogues.entry((folder.to_owned(), Extension::Json));
+                let files = entry.or_insert_with(|| catalogue(folder, Extension::Json));
                 let found = files.iter().flatten().find(|(_, it)| is_wanted(it));
                 found.map(|(path, _)| path.clone())
             })
@@ -88,10 +89,14 @@ impl Search {
         folders: &[PathBuf],
     ) -> Result<PathBuf, Cause> {
         let mut unreadable = None;
-        for closeness in [Closeness::Own, Closeness::Nested, Closeness::Relative] {
+        let attempts = Extension::all_for(format).iter().flat_map(|extension| {
+            [Closeness::Own, Closeness::Nested, Closeness::Relative]
+                .map(|closeness| (*extension, closeness))
+        });
+        for (extension, closeness) in attempts {
             for folder in folders {
-                let entry = self.catalogues.entry((folder.clone(), format));
-                let files = &*entry.or_insert_with(|| catalogue(folder, format));
+                let entry = self.catalogues.entry((folder.clone(), extension));
+                let files = &*entry.or_insert_with(|| catalogue(folder, extension));
                 let fitting = files.iter().flatten().filter(|(_, it)| {
                     it.format == format && closeness.holds(format, name, &it.names)
                 });
@@ -148,11 +153,11 @@ impl Closeness {
     }
 }
 
-fn catalogue(folder: &Path, format: Format) -> Catalogue {
+fn catalogue(folder: &Path, extension: Extension) -> Catalogue {
     let mut files = disk::list(folder);
-    files.retain(|file| !matches!(file, Ok((_, other)) if *other != format));
+    files.retain(|file| !matches!(file, Ok(path) if Extension::of(path) != Some(extension)));
     let with_source =
-        |(path, _): (PathBuf, _)| disk::read(&path, format).map(|source| (path, source));
+        |path: PathBuf| disk::read(&path, Some(extension.format())).map(|source| (path, source));
     files
         .into_iter()
         .map(|file| file.and_then(with_source))

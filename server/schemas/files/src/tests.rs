@@ -1,3 +1,4 @@
+mod formats;
 mod verdicts;
 
 use std::pin::{Pin, pin};
@@ -219,7 +220,6 @@ fn a_mistake_is_named_with_its_file() {
             &[("t-key.avsc", b), ("t-key.json", "{}")],
             "'t-key' is also that of",
         ),
-        (&[("b.json", b)], "rename it to .avsc"),
         (
             &[
                 ("a.json", both),

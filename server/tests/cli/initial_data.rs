@@ -270,6 +270,25 @@ fn write_schema(dir: &Path, fields: &str) {
 }
 
 #[test]
+fn a_failed_start_stores_no_schema_and_no_other_file() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("pay.jsonl"), r#"{"value": {"cents": 2}}"#).unwrap();
+    let options =
+        "--schema-registry=0 --schemas pay=pay.avsc --records t.jsonl --records pay.jsonl";
+    write_numbers(dir.path(), 1, "");
+    write_schema(dir.path(), "{'name': 'cents', 'type': 'string'}");
+    let output = start(dir.path(), options).run_to_end();
+    assert!(stderr(&output).contains("pay.jsonl: Line 1"), "{output:?}");
+
+    let numbers = write_numbers(dir.path(), 2, "");
+    write_schema(dir.path(), "{'name': 'cents', 'type': 'int'}");
+    let broker = Running::start(start(dir.path(), options));
+    let server = broker.address("PLAINTEXT://");
+    assert_eq!(values(&server, "pay"), [r#"{"cents":2}"#]);
+    assert_eq!(values(&server, "t"), numbers);
+}
+
+#[test]
 fn a_saved_file_outlives_its_schema_and_the_default_retention() {
     let dir = tempfile::tempdir().unwrap();
     let options = "--schema-registry=0 --schemas t=pay.avsc --records t.jsonl";

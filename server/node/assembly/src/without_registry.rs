@@ -27,6 +27,14 @@ impl SchemaFiles {
 }
 
 impl LocalRegistry {
+    pub(crate) fn log_warnings(files: &SchemaFiles) {
+        match *files {}
+    }
+
+    pub(crate) async fn preview(&self, _: &SchemaFiles) -> io::Result<fn() -> Box<dyn Schemas>> {
+        match *self {}
+    }
+
     pub(crate) async fn register(&self, _: &SchemaFiles, _: bool) -> io::Result<()> {
         match *self {}
     }

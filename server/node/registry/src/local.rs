@@ -5,7 +5,8 @@ use std::sync::{Arc, Weak};
 use futures_util::future::BoxFuture;
 use highwater_json_lines::Schemas;
 use highwater_schema_files::{CallError, Error, Options, Registry, SchemaFiles};
-use highwater_subjects::{Call, Code};
+use highwater_subjects::{Call, Code, Subjects};
+use parking_lot::Mutex;
 
 use crate::failure::{ApiError, Deadline};
 use crate::http::Shared;
@@ -15,6 +16,29 @@ use crate::http::Shared;
 pub struct LocalRegistry(pub(crate) Weak<Shared>);
 
 impl LocalRegistry {
+    pub fn log_warnings(files: &SchemaFiles) {
+        for warning in &files.warnings {
+            tracing::warn!("initial.schemas: {warning}");
+        }
+    }
+
+    /// As [`for_lines`](Self::for_lines) after [`register`](Self::register), but without storing anything.
+    pub async fn preview(
+        &self,
+        files: &SchemaFiles,
+    ) -> Result<impl Fn() -> Box<dyn Schemas> + use<>, CallError> {
+        let preview = Preview {
+            local: self,
+            subjects: Mutex::new(self.subjects().await?),
+        };
+        let registered = files.register(&preview, startup_options(), |_| {}).await;
+        registered.map_err(|error| CallError {
+            error_code: None,
+            message: error.to_string(),
+        })?;
+        Ok(for_lines(preview.subjects.into_inner()))
+    }
+
     /// Registers the schemas of `initial.schemas`, and logs each. Unless they `are_needed` now, it only logs what
     /// an existing registry refuses: only a broker that runs lets the user change a subject, and after an outage, the
     /// other brokers may be started only once this one is ready.
@@ -22,13 +46,10 @@ impl LocalRegistry {
         let has_topic = self
             .shared()
             .is_ok_and(|it| it.registry.topic.id().is_some());
-        for warning in &files.warnings {
-            tracing::warn!("initial.schemas: {warning}");
-        }
-        let mut options = Options::default();
-        options.keeps_deleted = true;
         match files
-            .register(self, options, |outcome| tracing::info!("{outcome}"))
+            .register(self, startup_options(), |outcome| {
+                tracing::info!("{outcome}")
+            })
             .await
         {
             Err(error) if has_topic && !are_needed => {
@@ -41,12 +62,16 @@ impl LocalRegistry {
 
     /// Gives each reader of JSON lines the same schemas: those that have been acknowledged by now.
     pub async fn for_lines(&self) -> Result<impl Fn() -> Box<dyn Schemas> + use<>, CallError> {
+        Ok(for_lines(self.subjects().await?))
+    }
+
+    async fn subjects(&self) -> Result<Subjects, CallError> {
         let snapshot = self
             .shared()?
             .registry
             .current(&mut Deadline::begin())
             .await?;
-        Ok(move || highwater_schema_files::json_lines::schemas(snapshot.subjects.clone()))
+        Ok(snapshot.subjects.clone())
     }
 
     fn shared(&self) -> Result<Arc<Shared>, ApiError> {
@@ -64,9 +89,7 @@ impl Registry for LocalRegistry {
         body: String,
     ) -> BoxFuture<'a, Result<String, CallError>> {
         Box::pin(async move {
-            let (path, query) = target.split_once('?').unwrap_or((target, ""));
-            let call =
-                Arc::new(Call::parse(method, path, query, body.into()).map_err(ApiError::from)?);
+            let call = Arc::new(parse(method, target, body)?);
             let shared = self.shared()?;
             match shared.registry.answer(&call, &Deadline::begin()).await? {
                 Some(body) => Ok(body),
@@ -74,6 +97,44 @@ impl Registry for LocalRegistry {
             }
         })
     }
+}
+
+/// A copy of the registry for one caller, whose changes stay in memory.
+struct Preview<'a> {
+    local: &'a LocalRegistry,
+    subjects: Mutex<Subjects>,
+}
+
+impl Registry for Preview<'_> {
+    fn call<'a>(
+        &'a self,
+        method: &'a str,
+        target: &'a str,
+        body: String,
+    ) -> BoxFuture<'a, Result<String, CallError>> {
+        Box::pin(async move {
+            let (shared, call) = (self.local.shared()?, parse(method, target, body)?);
+            let before = self.subjects.lock().clone();
+            let decision = shared.registry.decide_on(before, call).await?;
+            *self.subjects.lock() = decision.after;
+            Ok(decision.body)
+        })
+    }
+}
+
+fn parse(method: &str, target: &str, body: String) -> Result<Call, ApiError> {
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    Ok(Call::parse(method, path, query, body.into())?)
+}
+
+fn startup_options() -> Options {
+    let mut options = Options::default();
+    options.keeps_deleted = true;
+    options
+}
+
+fn for_lines(subjects: Subjects) -> impl Fn() -> Box<dyn Schemas> {
+    move || highwater_schema_files::json_lines::schemas(subjects.clone())
 }
 
 impl From<ApiError> for CallError {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use highwater_broker::broker::Broker;
 use highwater_host::memory::Account;
 use highwater_storage::TopicId;
-use highwater_subjects::{Cache, Call, Context, Freshness, Level};
+use highwater_subjects::{Cache, Call, Context, Decision, Freshness, Level, Subjects};
 use tokio::time::timeout;
 
 use crate::failure::{ApiError, Deadline};
@@ -103,6 +103,17 @@ impl Registry {
         let body = self.decide(call, latest, Basis::Remembered).await.ok()??;
         self.replica.health.count_stale_response();
         Some(body)
+    }
+
+    /// What `call` would do to `subjects`. Nothing is written.
+    pub(crate) async fn decide_on(
+        &self,
+        subjects: Subjects,
+        call: Call,
+    ) -> Result<Decision, ApiError> {
+        let (subject, context) = (Arc::clone(call.subject()), Arc::clone(&self.context));
+        let rule = move |allowance| call.decide(&subjects, &context, allowance);
+        self.lanes.run(&subject, rule).await
     }
 
     async fn decide(

@@ -119,11 +119,15 @@ impl<'a> Loader<'a> {
         verdict
     }
 
-    pub(super) async fn load(&self, file: &RecordFile) -> Result<()> {
+    /// Reads all of a file, and stores nothing.
+    pub(super) async fn check(&self, file: &RecordFile) -> Result<Summary> {
         let ((target, config), path) = (self.target(file)?, file.path.clone());
         // The second pass gives the warnings.
         let check = move || Summary::of(json_lines::read(fs::open(path)?, target, |_| {}), &config);
-        let summary = spawn_blocking(check).await??;
+        spawn_blocking(check).await?
+    }
+
+    pub(super) async fn load(&self, file: &RecordFile, summary: Summary) -> Result<()> {
         let topic = self.create(file, summary.partitions).await?;
         if file.is_listed_without_retention
             && let Err(error) = self.keep_for_ever(&file.topic).await

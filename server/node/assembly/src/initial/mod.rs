@@ -1,8 +1,11 @@
 //! Loads the files of `initial.schemas` and `initial.records` before a node is ready.
 //!
+//! No schema or record is stored until all files have been checked, so a mistake leaves nothing behind that its
+//! correction would conflict with.
+//!
 //! Registering a schema twice changes nothing. For records, three rules make a load happen once:
 //!
-//! - It begins only on a topic that has never had a record, and only after every line has been checked.
+//! - It begins only on a topic that has never had a record.
 //! - Every batch is a conditional append. If the log has grown, the broker reads it, and drops the records that it
 //!   finds there (`progress`). So any number of brokers can load a file at once, and a lost response does no harm.
 //! - A marker file in the data directory exists while the broker loads. After a crash, it therefore runs the load
@@ -21,7 +24,7 @@ use anyhow::{Result, anyhow, ensure};
 use highwater_broker::broker::Broker;
 use highwater_config::{DynamicConfig, INITIAL_RECORDS, INITIAL_SCHEMAS, REGISTRY_LISTENERS};
 
-use self::file::RecordFile;
+use self::file::{RecordFile, Summary};
 use self::load::Loader;
 use crate::{LocalRegistry, SchemaFiles};
 
@@ -76,6 +79,10 @@ impl InitialData {
                 due.push(file);
             }
         }
+        if let Some(schemas) = &self.schemas {
+            LocalRegistry::log_warnings(schemas);
+        }
+        let summaries = Box::pin(self.check(&due, &mut loader, registry)).await?;
         if let Some((schemas, registry)) = self.schemas.as_ref().zip(registry) {
             registry
                 .register(schemas, !due.is_empty())
@@ -90,12 +97,43 @@ impl InitialData {
                     .map_err(of_key(INITIAL_RECORDS))?,
             ));
         }
-        for file in due {
-            Box::pin(loader.load(file))
+        for (file, summary) in due.into_iter().zip(summaries) {
+            Box::pin(loader.load(file, summary))
                 .await
                 .map_err(|it| file.failure(&it))?;
         }
         Ok(())
+    }
+
+    /// Checks the files that are `due` against the schemas that the registry is going to have.
+    async fn check(
+        &self,
+        due: &[&RecordFile],
+        loader: &mut Loader<'_>,
+        registry: Option<&LocalRegistry>,
+    ) -> Result<Vec<Summary>> {
+        if let Some(registry) = registry.filter(|_| !due.is_empty()) {
+            loader.schemas = Some(match &self.schemas {
+                Some(files) => Box::new(
+                    registry
+                        .preview(files)
+                        .await
+                        .map_err(of_key(INITIAL_SCHEMAS))?,
+                ),
+                None => Box::new(
+                    registry
+                        .for_lines()
+                        .await
+                        .map_err(of_key(INITIAL_RECORDS))?,
+                ),
+            });
+        }
+        let mut summaries = Vec::new();
+        for file in due {
+            let summary = loader.check(file).await;
+            summaries.push(summary.map_err(|cause| file.failure(&cause))?);
+        }
+        Ok(summaries)
     }
 }
 

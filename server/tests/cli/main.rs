@@ -26,6 +26,7 @@ mod protection;
 mod quiet;
 mod reconfiguring;
 mod recovery;
+mod registry_gateway;
 mod registry_switches;
 mod release;
 mod running;

@@ -21,6 +21,8 @@ use hyper_util::rt::TokioIo;
 #[derive(Debug)]
 pub struct Response {
     pub status: StatusCode,
+    /// The header `Location`.
+    pub location: Option<String>,
     pub body: Vec<u8>,
 }
 
@@ -117,15 +119,25 @@ async fn ask(
 ) -> Result<Response, Error> {
     let (head, mut frames) = sender.send_request(request).await?.into_parts();
     let (status, mut body) = (head.status, Vec::new());
+    let location = head.headers.get(header::LOCATION);
+    let location = location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
     while let Some(frame) = frames.frame().await.transpose()? {
         let data = frame.into_data().unwrap_or_default();
         let room = max_bytes - body.len();
         body.extend_from_slice(&data[..data.len().min(room)]);
         if data.len() > room {
-            return Err(Error::TooLarge(Response { status, body }));
+            return Err(Error::TooLarge(Response {
+                status,
+                location,
+                body,
+            }));
         }
     }
-    Ok(Response { status, body })
+    Ok(Response {
+        status,
+        location,
+        body,
+    })
 }
 
 #[cfg(test)]

@@ -171,9 +171,9 @@ impl HttpServer {
         let connecting = http::connect(&self.uri, self.tls.as_ref());
         let stream = (timeout(self.connect_timeout, connecting).await)
             .map_err(|_| passing("timed out while connecting"))??;
-        let Response { status, body } = (timeout(self.read_timeout, self.exchange(stream, form))
-            .await)
-            .map_err(|_| passing("no answer in time"))??;
+        let Response { status, body, .. } =
+            (timeout(self.read_timeout, self.exchange(stream, form)).await)
+                .map_err(|_| passing("no answer in time"))??;
         if status.is_success() {
             return Ok(body);
         }

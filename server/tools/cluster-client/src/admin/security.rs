@@ -73,6 +73,18 @@ impl ClientProperties {
         })
     }
 
+    /// Without the client's own certificates and keys, under any prefix.
+    #[doc(hidden)]
+    pub fn without_client_certificate(&self) -> Self {
+        const PARTS: [&str; 4] = [
+            "ssl.certificate.location",
+            "ssl.certificate.pem",
+            "ssl.key.",
+            "ssl.keystore.",
+        ];
+        self.without(|key| PARTS.iter().any(|part| key.contains(part)))
+    }
+
     fn login(
         translated: &Translated<'_>,
         settings: &Settings,

@@ -2,6 +2,7 @@
 
 mod address;
 mod http;
+mod redirect;
 
 use std::collections::HashSet;
 use std::io::{self, IsTerminal as _, Write};
@@ -25,7 +26,7 @@ use crate::table::Table;
 
 #[derive(Debug, Args)]
 struct Files {
-    /// Files that end in .avsc, .proto or .json, or folders of them. TOPIC=FILE is the schema of a topic's values, and
+    /// Avro, Protobuf or JSON Schema files, or folders of them. TOPIC=FILE is the schema of a topic's values, and
     /// TOPIC-key=FILE that of its keys
     #[arg(required = true, value_name = "[TOPIC=]PATH")]
     paths: Vec<PathBuf>,
@@ -290,7 +291,7 @@ impl Delete {
 impl ShortCommand for Delete {
     async fn run(self, out: &mut dyn Write) -> Result<()> {
         let registry = self.registry.connect().await?;
-        // The API removes only what has been deleted softly.
+        // The API removes only what has been soft-deleted.
         let printed = match self.send(&*registry, false).await {
             Err(error)
                 if self.permanent

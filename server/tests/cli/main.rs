@@ -3,6 +3,7 @@
 #[cfg(target_os = "linux")]
 mod addresses;
 mod arguments;
+mod client_properties;
 mod console;
 mod consumer_groups;
 mod directories;

@@ -133,7 +133,10 @@ impl<'a> Translated<'a> {
 
     /// Returns whether the server's certificate is to be verified.
     pub(super) fn add_tls(&mut self) -> Result<bool> {
-        if let Some(key) = REFUSED.into_iter().find(|key| self.applies(key)) {
+        if let Some(key) = REFUSED
+            .into_iter()
+            .find(|key| self.restricts(key) && self.applies(key))
+        {
             return Err(self.unusable(
                 key,
                 "this property of librdkafka is not supported; remove it",
@@ -267,6 +270,13 @@ impl<'a> Translated<'a> {
             Ok((format!("unsecuredLogin{option}"), value))
         };
         pairs.iter().map(option).collect()
+    }
+
+    /// OpenSSL's ordinary providers only make algorithms available, unlike `fips`.
+    fn restricts(&self, key: &str) -> bool {
+        let mut names = self.get(key).unwrap_or_default().split(',');
+        key != "ssl.providers"
+            || !names.all(|name| matches!(name.trim(), "base" | "default" | "legacy"))
     }
 
     /// Whether a key without a counterpart in Java is set and counts. Settings for Java mean what they do in Java, which
@@ -455,6 +465,8 @@ mod tests {
         };
         assert_eq!(is_verified(OFF, &[]), Some(false));
         assert_eq!(is_verified("ssl.crl.location=a", &[]), None);
+        assert_eq!(is_verified("ssl.providers=fips,base", &[]), None);
+        assert_eq!(is_verified("ssl.providers=default,legacy", &[]), Some(true));
         for java in ["ssl.truststore.location=a", "sasl.jaas.config=a"] {
             let shared = format!("{OFF}ssl.crl.location=a\n{java}");
             assert_eq!(is_verified(&shared, &[]), Some(true));

@@ -14,6 +14,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::error::KafkaError;
 use super::librdkafka;
+use super::other_clients::{ClientKind, Unused, java_value};
 use crate::warnings::warn;
 
 /// The numeric properties that are 64-bit in Kafka. All others are 32-bit.
@@ -48,23 +49,6 @@ const KNOWN: &[&str] = &[
     "retry.backoff.ms",
     "security.protocol",
     "socket.connection.setup.timeout.ms",
-];
-
-/// Properties of Kafka's producer and consumer that these clients refuse. An entry that ends in a dot is a prefix.
-const REFUSED: &[&str] = &[
-    "bootstrap.resolve.timeout.ms",
-    "client.dns.lookup",
-    "client.rack",
-    "connections.max.idle.ms",
-    "enable.metrics.push",
-    "interceptor.classes",
-    "metadata.",
-    "metric.reporters",
-    "metrics.",
-    "receive.buffer.bytes",
-    "security.providers",
-    "send.buffer.bytes",
-    "socket.connection.setup.timeout.max.ms",
 ];
 
 /// Properties of a client; later ones override earlier ones.
@@ -104,6 +88,11 @@ impl ClientProperties {
         );
         let mut entries = given.clone();
         drop_overridden(&mut entries);
+        for entry in &mut entries {
+            if let Some(value) = java_value(&entry.key, entry.written.trim()) {
+                entry.written = value;
+            }
+        }
         let resolved = resolve_references(&mut entries, &|name| std::env::var(name).ok());
         for warning in entries.iter().filter_map(Property::warning) {
             warn(&warning);
@@ -197,40 +186,31 @@ impl ClientProperties {
         self.entries.iter().map(|property| property.key.as_str())
     }
 
-    /// Rejects properties that Kafka's client supports and this client does not, rather than silently ignoring them. A
-    /// property that Kafka's client does not know either only causes a warning, as in Kafka, because one file may be
-    /// shared by several kinds of client. `known` and `refused` extend the lists that apply to all clients.
+    /// Warns of the properties that are neither `known` to this kind of client nor to all, since a file is usually
+    /// written for an application.
     ///
     /// # Errors
-    /// For the first property that is refused.
-    pub fn check_known(
-        &self,
-        client: &str,
-        known: &[&str],
-        refused: &[&str],
-    ) -> Result<(), KafkaError> {
-        let (known, refused) = ([known, KNOWN].concat(), [refused, REFUSED].concat());
-        let is_refused = |key: &str| {
-            refused.iter().any(|name| {
-                if name.ends_with('.') {
-                    key.starts_with(name)
-                } else {
-                    key == *name
-                }
-            })
-        };
+    /// For the first property that cannot be ignored without changing the records, or whom the client trusts.
+    pub(crate) fn check_known(&self, client: ClientKind, known: &[&str]) -> Result<(), KafkaError> {
+        let known = [known, KNOWN].concat();
         let mut unknown: Vec<&str> = self
             .keys()
             .filter(|key| !known.contains(key) && !is_provider_key(key))
             .collect();
         unknown.sort();
         unknown.dedup();
-        if let Some(key) = unknown.iter().find(|key| is_refused(key)) {
-            return Err(KafkaError::config(format!(
-                "the {client} property {key} is not supported"
-            )));
-        }
         for key in unknown {
+            let advice = match Unused::of(client, key, self.get(key).unwrap_or_default()) {
+                Unused::Harmless => String::new(),
+                Unused::Misleading(advice) => format!(": {advice}"),
+                Unused::Refused(harm) => {
+                    let text = format!(
+                        "the {client} property {key} is not supported, and ignoring it could change {harm}; \
+                         to do without it, set it to an empty value"
+                    );
+                    return Err(self.placed(key, text));
+                }
+            };
             let place = self.find(key).and_then(|property| property.place.as_ref());
             // This may be a line of a private key, if the line before it lacks its backslash, so it is not printed.
             let is_text = key.len() > 16 && !key.contains(['.', '_', '-']);
@@ -246,7 +226,7 @@ impl ClientProperties {
                     ));
                 }
                 (None, _) => warn(&format!(
-                    "The {client} property {key} is not known and has no effect."
+                    "The {client} property {key} has no effect{advice}."
                 )),
             }
         }
@@ -381,23 +361,6 @@ mod tests {
         let mut properties = ClientProperties::default();
         properties.set("linger.ms", "2147483648");
         assert_eq!(properties.number("linger.ms", 7_i64), Ok(2_147_483_648));
-    }
-
-    #[test]
-    fn what_kafkas_clients_know_is_refused_and_what_they_do_not_is_left() {
-        let check = |text: &str| {
-            load(text)
-                .expect("loads")
-                .check_known("x", &["a"], &["b", "c."])
-        };
-        assert_eq!(
-            check("a=1\nfoo=2\nfoo=3\nbc=4\nc=5\nssl.key.password=6"),
-            Ok(())
-        );
-        for key in ["b", "c.d"] {
-            let error = check(&format!("{key}=1")).expect_err(key);
-            assert!(error.message.contains(key), "{error}");
-        }
     }
 
     #[test]

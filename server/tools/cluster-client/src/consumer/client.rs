@@ -239,7 +239,9 @@ impl Consumer {
                 continue;
             };
             let is_wanted = match &self.subscription {
-                Subscription::Pattern(pattern) => pattern.is_match(&name) && !topic.is_internal,
+                Subscription::Pattern(pattern) => {
+                    pattern.is_match(&name) && (self.config.includes_internal || !topic.is_internal)
+                }
                 Subscription::Topics(_) | Subscription::Partition(..) => true,
             };
             match ResponseError::try_from_code(topic.error_code) {

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use crate::admin::{ClientProperties, KafkaError};
+use crate::admin::{ClientKind, ClientProperties, KafkaError};
 
 /// Properties that this consumer knows, besides those of every client.
 const KNOWN: &[&str] = &[
+    "allow.auto.create.topics",
     "auto.commit.interval.ms",
     "auto.offset.reset",
     "enable.auto.commit",
+    "exclude.internal.topics",
     "fetch.max.bytes",
     "fetch.max.wait.ms",
     "fetch.min.bytes",
@@ -20,18 +22,6 @@ const KNOWN: &[&str] = &[
     "max.partition.fetch.bytes",
     "max.poll.interval.ms",
     "session.timeout.ms",
-];
-
-/// Properties of Kafka's consumer that this one refuses.
-const REFUSED: &[&str] = &[
-    "allow.auto.create.topics",
-    "check.crcs",
-    "exclude.internal.topics",
-    "group.instance.id",
-    "key.deserializer",
-    "max.poll.records",
-    "partition.assignment.strategy",
-    "value.deserializer",
 ];
 
 /// `auto.offset.reset`: where reading begins in a partition without a valid offset.
@@ -58,6 +48,8 @@ pub struct ConsumerConfig {
     pub reset: Reset,
     /// Whether a missing topic is created, if the brokers allow that.
     pub creates_topics: bool,
+    /// Whether a pattern also matches internal topics.
+    pub(crate) includes_internal: bool,
     /// How often offsets are committed; `None` for never.
     pub(crate) auto_commit: Option<Duration>,
     /// The minimum number of bytes that the broker waits for before it answers a fetch.
@@ -82,7 +74,7 @@ impl ConsumerConfig {
     /// # Errors
     /// For a property that is wrong or not supported.
     pub fn of(properties: &ClientProperties) -> Result<Self, KafkaError> {
-        properties.check_known("consumer", KNOWN, REFUSED)?;
+        properties.check_known(ClientKind::Consumer, KNOWN)?;
         let invalid = |key: &str, allowed: &str| {
             properties.invalid(key, &format!("String must be one of: {allowed}"))
         };
@@ -129,7 +121,10 @@ impl ConsumerConfig {
             Some(false) => None,
         };
         Ok(ConsumerConfig {
-            creates_topics: true,
+            creates_topics: properties
+                .boolean("allow.auto.create.topics")?
+                .unwrap_or(true),
+            includes_internal: properties.boolean("exclude.internal.topics")? == Some(false),
             group: properties.get("group.id").map(str::to_owned),
             is_consumer_protocol: protocol == "CONSUMER",
             remote_assignor: properties.get("group.remote.assignor").map(str::to_owned),

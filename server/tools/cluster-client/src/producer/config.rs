@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use highwater_storage::record_batch::Compression;
 
-use crate::admin::{ClientProperties, KafkaError};
+use crate::admin::{ClientKind, ClientProperties, KafkaError};
 
 /// Properties that this producer knows, besides those of every client.
 const KNOWN: &[&str] = &[
@@ -21,16 +21,6 @@ const KNOWN: &[&str] = &[
     "retries",
     "transaction.timeout.ms",
     "transactional.id",
-];
-
-/// Properties of Kafka's producer that this one refuses. An entry that ends in a dot is a prefix.
-const REFUSED: &[&str] = &[
-    "buffer.memory.allocation.strategy",
-    "compression.",
-    "key.serializer",
-    "partitioner.",
-    "transaction.",
-    "value.serializer",
 ];
 
 #[derive(Debug, Clone, PartialEq)]
@@ -76,7 +66,7 @@ impl ProducerConfig {
     /// # Errors
     /// When a property is invalid or not supported.
     pub fn of(properties: &ClientProperties) -> Result<Self, KafkaError> {
-        properties.check_known("producer", KNOWN, REFUSED)?;
+        properties.check_known(ClientKind::Producer, KNOWN)?;
         let acks = match properties.get("acks").unwrap_or("all") {
             "all" | "-1" => -1,
             "1" => 1,

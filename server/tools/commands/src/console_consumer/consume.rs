@@ -114,6 +114,11 @@ pub(crate) async fn run(
     let mut start = (since.map(Start::Since).or(start)).filter(|it| *it != Start::Stored);
     let exits = arguments.exit || until.is_some();
     let mut config = ConsumerConfig::of(&plan.properties)?;
+    if config.creates_topics && plan.properties.get("allow.auto.create.topics").is_some() {
+        warn(
+            "The consumer property allow.auto.create.topics has no effect: `consume` creates no topic.",
+        );
+    }
     config.creates_topics = false;
     let resets = config.reset != Reset::None;
     let mut consumer = connect(&console, &plan, config.clone())?;

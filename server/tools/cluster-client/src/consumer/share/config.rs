@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::admin::{ClientProperties, KafkaError};
+use crate::admin::{ClientKind, ClientProperties, KafkaError};
 
 /// Properties that this consumer knows, besides those of every client.
 const KNOWN: &[&str] = &[
@@ -12,15 +12,6 @@ const KNOWN: &[&str] = &[
     "group.id",
     "max.poll.records",
     "share.acquire.mode",
-];
-
-/// Properties of Kafka's share consumer that this one refuses.
-const REFUSED: &[&str] = &[
-    "allow.auto.create.topics",
-    "check.crcs",
-    "key.deserializer",
-    "max.poll.interval.ms",
-    "value.deserializer",
 ];
 
 /// Properties of ordinary consumers, which Kafka's share consumer also rejects. For share groups, most are group
@@ -65,7 +56,7 @@ impl ShareConsumerConfig {
                 misplaced.join(", ")
             )));
         }
-        properties.check_known("share consumer", KNOWN, REFUSED)?;
+        properties.check_known(ClientKind::ShareConsumer, KNOWN)?;
         let Some(group) = properties.get("group.id").filter(|id| !id.is_empty()) else {
             let text = "You must provide a valid group.id in the consumer configuration.";
             return Err(KafkaError::of_client("InvalidGroupIdException", text));
@@ -100,7 +91,7 @@ mod tests {
         for (key, value) in [
             ("auto.offset.reset", "earliest"),
             ("isolation.level", "read_committed"),
-            ("check.crcs", "false"),
+            ("security.providers", "x"),
             ("group.id", ""),
             ("max.poll.records", "0"),
             ("share.acquire.mode", "x"),

@@ -229,7 +229,7 @@ fn files_of<'a>(
                 skipped.push(file.display().to_string());
                 continue;
             }
-            Meaning::Data if may_be_avro(&source.text) => source.format = Format::Avro,
+            Meaning::Data | Meaning::Doubtful if may_be_avro(&source.text) => source.format = Format::Avro,
             Meaning::Data => return Err(Cause::Data.at(&file)),
             Meaning::Doubtful => warnings.push(format!(
                 "{} is read as a JSON Schema, but it has no \"$schema\" or \"type\". If it is data, that schema may accept \

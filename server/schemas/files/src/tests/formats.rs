@@ -43,7 +43,11 @@ fn a_named_file_without_a_valid_schema_is_refused() {
         ("s.avro", DATA_FILE, "Avro data file"),
         ("s.txt", "", "not a schema"),
         ("s.md", "# Orders", "not a schema"),
-        ("s.json", r#"{"type": "order.paid"}"#, "looks like data"),
+        (
+            "s.json",
+            r#"{"type": "order.paid", "total": 3}"#,
+            "looks like data",
+        ),
         ("s.json", "[]", "looks like data"),
         ("s.json", r#"{"type": "record", "fields": []}"#, "name"),
     ] {

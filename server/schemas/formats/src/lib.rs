@@ -18,6 +18,8 @@ mod protobuf;
 mod work;
 
 pub use adapted::Adapted;
+#[doc(hidden)]
+pub use avro::Spelling;
 use error::{Cause, Excerpt};
 pub use error::{Error, Limit, Result};
 pub use names::{Names, Relation};
@@ -65,6 +67,17 @@ pub enum Policy {
     Strict,
     /// An object may also gain optional properties while open, lose properties while closed, and become closed.
     Lenient,
+}
+
+/// An encoded record, and what to warn of.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Checked {
+    pub data: Vec<u8>,
+    /// The first value that fits its Avro type, but not its logical type.
+    pub misfit: Option<Error>,
+    /// How the first string was read that has several meanings in its [`Spelling`].
+    pub guess: Option<String>,
 }
 
 /// A referenced schema: the reference's name, and the stored text of its target.
@@ -270,9 +283,24 @@ impl Schema {
         json: &str,
         message: Option<&str>,
     ) -> Result<(Vec<u8>, Option<Error>)> {
+        let checked = self.encode_spelt(json, message, Spelling::Own)?;
+        Ok((checked.data, checked.misfit))
+    }
+
+    /// As [`encode_checked`](Self::encode_checked), for JSON that another program may have printed.
+    #[doc(hidden)]
+    pub fn encode_spelt(
+        &self,
+        json: &str,
+        message: Option<&str>,
+        spelling: Spelling,
+    ) -> Result<Checked> {
         match (&self.0, message) {
-            (Parsed::Avro(schema), None) => schema.encode_checked(json),
-            _ => Ok((self.encode(json, message)?, None)),
+            (Parsed::Avro(schema), None) => schema.encode_spelt(json, spelling),
+            _ => Ok(Checked {
+                data: self.encode(json, message)?,
+                ..Checked::default()
+            }),
         }
     }
 

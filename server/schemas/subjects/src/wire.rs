@@ -206,14 +206,21 @@ impl Encoder {
         &self,
         json: &str,
     ) -> highwater_schema_formats::Result<(Vec<u8>, Option<highwater_schema_formats::Error>)> {
-        let (payload, misfit) = self
-            .parsed
-            .schema
-            .encode_checked(json, self.message.as_deref())?;
-        Ok((
-            [&[0][..], &self.id.to_be_bytes(), &payload].concat(),
-            misfit,
-        ))
+        let checked = self.encode_spelt(json, highwater_schema_formats::Spelling::Own)?;
+        Ok((checked.data, checked.misfit))
+    }
+
+    /// As [`encode_checked`](Self::encode_checked), for JSON that another program may have printed.
+    #[doc(hidden)]
+    pub fn encode_spelt(
+        &self,
+        json: &str,
+        spelling: highwater_schema_formats::Spelling,
+    ) -> highwater_schema_formats::Result<highwater_schema_formats::Checked> {
+        let schema = &self.parsed.schema;
+        let mut checked = schema.encode_spelt(json, self.message.as_deref(), spelling)?;
+        checked.data = [&[0][..], &self.id.to_be_bytes(), &checked.data].concat();
+        Ok(checked)
     }
 
     /// The JSON of an earlier version, changed to suit this schema. `None` if that does not help.

@@ -3,38 +3,47 @@
 use std::collections::HashMap;
 use std::str::FromStr;
 
-use super::binary::{write_bytes, write_long, write_size};
+use super::binary::{Reader, write_bytes, write_long, write_size};
 use super::time::Time;
 use super::unions::{self, Reading};
-use super::{Error, Fields, Id, Kind, Node, Primitive, Schema, logical};
+use super::{Error, Fields, Id, Kind, Node, Primitive, Schema, Spelling, logical};
 use crate::json::{Json, MAX_DEPTH, Object, check_depth};
-use crate::{Limit, Number, Result, Work};
+use crate::{Checked, Limit, Number, Result, Work};
 
 /// Each level of a record may be inside the wrapper of a union.
 pub(super) const MAX_JSON_DEPTH: usize = 2 * MAX_DEPTH + 1;
 
 impl Schema {
     pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>> {
-        Ok(self.encode_checked(json)?.0)
+        Ok(self.encode_spelt(json, Spelling::Own)?.data)
     }
 
-    pub(crate) fn encode_checked(&self, json: &str) -> Result<(Vec<u8>, Option<crate::Error>)> {
+    pub(crate) fn encode_spelt(&self, json: &str, spelling: Spelling) -> Result<Checked> {
         let value = Json::parse_nested(json, MAX_JSON_DEPTH)?;
-        if self.is_bare_bytes() {
-            let root = &self.nodes[self.root];
-            return logical::bytes_of(root, &value)
-                .map(|data| (data, None))
-                .ok_or_else(|| Error::misfit(root, &value).into());
-        }
         let mut encoder = Encoder {
             nodes: &self.nodes,
             data: Vec::new(),
             work: Work::for_record(json),
             chosen: HashMap::new(),
             misfit: None,
+            spelling,
+            guess: None,
         };
         encoder.any(self.root, &value, Source::Record, 0)?;
-        Ok((encoder.data, encoder.misfit))
+        let Encoder {
+            mut data,
+            misfit,
+            guess,
+            ..
+        } = encoder;
+        if self.is_bare_bytes() {
+            data = Reader(&data).bytes()?.to_vec();
+        }
+        Ok(Checked {
+            data,
+            misfit,
+            guess,
+        })
     }
 }
 
@@ -54,6 +63,8 @@ struct Encoder<'a> {
     chosen: HashMap<(Id, *const Json), Reading<'a>>,
     /// The first value that does not fit its logical type.
     misfit: Option<crate::Error>,
+    spelling: Spelling,
+    guess: Option<String>,
 }
 
 impl<'a> Encoder<'a> {
@@ -82,8 +93,15 @@ impl<'a> Encoder<'a> {
         if self.misfit.is_none() && source == Source::Record {
             self.misfit = logical::misfit(node, value).map(Into::into);
         }
-        write_scalar(node, value, source, &mut self.data)
-            .ok_or_else(|| Error::misfit(node, value).into())
+        let respelt = match source {
+            Source::Record => self.spelling.respell(node, value),
+            Source::Default => None,
+        };
+        let own = respelt.as_ref().map_or(value, |respelt| &respelt.value);
+        write_scalar(node, own, source, &mut self.data)
+            .ok_or_else(|| Error::misfit(node, value))?;
+        self.guess = self.guess.take().or_else(|| respelt?.guess);
+        Ok(())
     }
 
     fn array(&mut self, id: Id, items: &'a [Json], source: Source, depth: usize) -> Result<()> {
@@ -179,7 +197,10 @@ impl<'a> Encoder<'a> {
         self.work
             .spend(branches.len() * (1 + Work::steps_for_names(keys)))?;
         Ok(match source {
-            Source::Record => unions::readings(self.nodes, branches, value),
+            Source::Record if self.spelling == Spelling::Own => {
+                unions::readings(self.nodes, branches, value)
+            }
+            Source::Record => unions::foreign_readings(self.nodes, branches, value),
             Source::Default => unions::default_readings(self.nodes, branches, value),
         })
     }

@@ -20,6 +20,7 @@ mod logical;
 mod parse;
 mod print;
 mod redefinition;
+mod spelling;
 #[cfg(test)]
 mod tests;
 mod time;
@@ -27,6 +28,7 @@ mod types;
 mod unions;
 
 pub(crate) use error::Error;
+pub use spelling::Spelling;
 use types::{Field, Fields, Id, Kind, Name, Node, Primitive};
 
 pub(crate) struct Schema {

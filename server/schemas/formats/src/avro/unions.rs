@@ -111,6 +111,32 @@ pub(super) fn readings<'a>(nodes: &[Node], branches: &[Id], value: &'a Json) -> 
     ranked.into_iter().map(|(_, reading)| reading).collect()
 }
 
+/// As [`readings`], followed by the wrappers of other programs: a name without its namespace, and a type with its logical
+/// type, such as `bytes.decimal`.
+pub(super) fn foreign_readings<'a>(
+    nodes: &[Node],
+    branches: &[Id],
+    value: &'a Json,
+) -> Vec<Reading<'a>> {
+    let mut readings = readings(nodes, branches, value);
+    let wrapper = value.as_object().filter(|object| object.len() == 1);
+    let Some((name, value)) = wrapper.and_then(|object| object.iter().next()) else {
+        return readings;
+    };
+    let is_named = |branch: &Node| match name.split_once('.') {
+        Some((kind, logical)) => {
+            kind == branch.kind.name()
+                && branch.properties.get("logicalType").and_then(Json::as_str) == Some(logical)
+        }
+        None => branch.to_string().ends_with(&format!(".{name}")),
+    };
+    let mut named = (0..branches.len()).filter(|index| is_named(&nodes[branches[*index]]));
+    if let (Some(index), None) = (named.next(), named.next()) {
+        readings.push(Reading { index, value });
+    }
+    readings
+}
+
 /// A default has no wrapper and takes the first branch that fits, but a string is a float only as a last resort.
 pub(super) fn default_readings<'a>(
     nodes: &[Node],

@@ -7,7 +7,7 @@ use crate::StaticConfig;
 pub const INITIAL_SCHEMAS: &str = "initial.schemas";
 pub const INITIAL_RECORDS: &str = "initial.records";
 
-/// An entry of `initial.records`: `PATH` or `TOPIC=PATH`.
+/// An entry of `initial.records`: `PATH` or `TOPIC=PATH`. Options such as `:key-field=id` stay at the end of the path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct InitialRecords {
@@ -19,7 +19,7 @@ pub struct InitialRecords {
 impl InitialRecords {
     pub fn parse(entry: &str) -> Self {
         match entry.split_once('=') {
-            Some((topic, path)) if !topic.contains('/') => Self {
+            Some((topic, path)) if !topic.contains(['/', ':']) => Self {
                 topic: Some(topic.trim().to_owned()),
                 path: path.trim().into(),
             },

@@ -26,6 +26,7 @@ mod process;
 mod protection;
 mod quiet;
 mod reconfiguring;
+mod record_files;
 mod recovery;
 mod registry_gateway;
 mod registry_switches;

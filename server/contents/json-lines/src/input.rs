@@ -4,14 +4,20 @@ use std::collections::VecDeque;
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::sync::Arc;
 
+use highwater_host::process_memory;
 use highwater_host::text::decode_text;
 use memchr::memchr;
 
+use crate::Contents;
 use crate::objects::Objects;
 
 const BUFFER_BYTES: usize = 128 << 10;
 /// The largest JSON object, so that one without an end does not fill the memory.
 const MAX_JSON_BYTES: usize = 256 << 20;
+/// How many times a piece must fit into the memory, because it is copied on its way to a batch.
+const COPIES: usize = 8;
+/// The same where the user has asked for large records. It suffices for text and for our own lines.
+const FEWEST_COPIES: usize = 3;
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// The characters of Windows-1252's bytes 0x80 to 0x9f. For the others it agrees with Unicode.
@@ -43,6 +49,8 @@ pub struct Pieces {
     input: BufReader<Box<dyn Read + Send>>,
     format: Format,
     warn: Warn,
+    memory: usize,
+    max_record_bytes: usize,
     /// `None` before the first line.
     encoding: Option<Encoding>,
     /// For JSON, a line or a part of a long one, of which `objects` has `taken` some bytes.
@@ -64,6 +72,8 @@ impl Pieces {
             input: BufReader::with_capacity(BUFFER_BYTES, input),
             format,
             warn,
+            memory: process_memory(),
+            max_record_bytes: 0,
             encoding: None,
             piece: Vec::new(),
             taken: 0,
@@ -74,6 +84,38 @@ impl Pieces {
             has_met_invalid: false,
             has_met_zero: false,
         }
+    }
+
+    /// Says what the user has declared the objects to be.
+    pub fn with_contents(mut self, contents: Option<Contents>) -> Self {
+        self.objects.contents = contents;
+        self
+    }
+
+    /// Allows for records of this size, as far as the memory does.
+    pub fn with_records_up_to(mut self, bytes: usize) -> Self {
+        self.max_record_bytes = bytes;
+        self
+    }
+
+    fn max_piece_bytes(&self) -> usize {
+        let with_escapes = self.max_record_bytes.saturating_mul(2);
+        let most = with_escapes.clamp(self.memory / COPIES, self.memory / FEWEST_COPIES);
+        match self.format {
+            Format::Json => most.min(MAX_JSON_BYTES),
+            _ => most,
+        }
+    }
+
+    fn check_size(&self, line: u64, piece: &[u8]) -> io::Result<()> {
+        let most = self.max_piece_bytes();
+        if piece.len() <= most {
+            return Ok(());
+        }
+        Err(io::Error::other(format!(
+            "the record in line {line} has more than {} MiB, which is too much to hold in memory",
+            most >> 20
+        )))
     }
 
     /// Whether the next piece is in the buffer, so that reading it does not wait.
@@ -120,11 +162,7 @@ impl Pieces {
             return Ok(None);
         };
         let (line, text) = (self.objects.first_line, &self.objects.text);
-        if text.len() > MAX_JSON_BYTES {
-            let most = MAX_JSON_BYTES >> 20;
-            let cause = format!("the record in line {line} has more than {most} MiB");
-            return Err(io::Error::other(cause));
-        }
+        self.check_size(line, text)?;
         Ok(Some((line, if is_complete { text } else { &[] })))
     }
 
@@ -175,7 +213,7 @@ impl Pieces {
     fn read_past_line_feed(&mut self) -> io::Result<()> {
         let room = match self.format {
             Format::Json => BUFFER_BYTES as u64,
-            _ => u64::MAX,
+            _ => self.max_piece_bytes() as u64 + 1,
         };
         // Most lines are in the buffer, and this search is several times as fast as that of `read_until`.
         let buffer = self.input.buffer();
@@ -188,7 +226,7 @@ impl Pieces {
             .take(room)
             .read_until(b'\n', &mut self.piece)?;
         self.has_ended = count == 0 || (self.piece.last() != Some(&b'\n') && (count as u64) < room);
-        Ok(())
+        self.check_size(self.line_number, &self.piece)
     }
 
     fn read_text_line(&mut self) -> io::Result<()> {
@@ -304,13 +342,25 @@ mod tests {
     }
 
     #[test]
-    fn a_json_object_without_an_end_is_refused() {
-        let input = Box::new(io::repeat(b'a'));
-        let mut input = Pieces::new(input, Format::Json, Arc::new(|_| {}));
-        let error = std::iter::repeat_with(|| input.read().err())
-            .flatten()
-            .next();
-        assert!(error.unwrap().to_string().contains("256 MiB"));
+    fn a_piece_is_limited_by_the_memory_and_by_the_size_of_records() {
+        for format in [Format::Json, Format::Text, Format::RawLines] {
+            for (max_record_bytes, mebibytes) in [(0, 1), (1 << 20, 2), (usize::MAX, 3)] {
+                let read = |length: u64| -> io::Result<()> {
+                    let input = Box::new(io::repeat(b'a').take(length));
+                    let mut input = Pieces::new(input, format, Arc::new(|_| {}))
+                        .with_records_up_to(max_record_bytes);
+                    input.memory = 9 << 20;
+                    while input.read()?.is_some() {}
+                    Ok(())
+                };
+                read(mebibytes << 20).unwrap();
+                let error = read(u64::MAX).unwrap_err().to_string();
+                assert!(
+                    error.contains(&format!("line 1 has more than {mebibytes} MiB")),
+                    "{error}"
+                );
+            }
+        }
     }
 
     #[test]

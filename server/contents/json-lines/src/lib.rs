@@ -1,5 +1,5 @@
 //! Records as lines of JSON, which `consume --json` and the console write, and `produce --json` and a starting broker
-//! read. They also read indented objects and arrays, and the `exports` of other tools.
+//! read. They also read indented objects and arrays, the `exports` of other tools, and a user's own `values`.
 //! [`input`] cuts a file into lines or JSON objects.
 //!
 //! # Invariants
@@ -8,7 +8,9 @@
 //!   fields, so such a line also has the original bytes. They are used only while they still decode to the line's JSON.
 //! - A line outlives its schema. If the cluster lacks that, the topic's latest schema encodes the line's JSON.
 
+mod contents;
 mod exports;
+mod filling;
 pub mod input;
 mod line;
 mod objects;
@@ -17,12 +19,14 @@ mod schemas;
 mod target;
 #[cfg(test)]
 mod tests;
+mod values;
 mod writer;
 
 use bytes::Bytes;
+pub use contents::{Contents, Options};
 pub use exports::is_export;
 pub use reader::{Reader, read};
-pub use schemas::{Choice, Encoded, SchemaName, Schemas};
+pub use schemas::{Choice, Encoded, Origin, SchemaName, Schemas};
 pub use target::{Loader, Target};
 pub use writer::{Decoded, write};
 

@@ -7,10 +7,35 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use memchr::memchr2;
-use serde::de::{Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
+use crate::Origin;
+use crate::exports::timestamp;
+
+/// The names that a line can have.
+pub(super) const FIELDS: &[&str] = &[
+    "topic",
+    "partition",
+    "offset",
+    "timestamp",
+    "headers",
+    "key",
+    "key_base64",
+    "key_subject",
+    "key_schema_id",
+    "key_schema_guid",
+    "key_schema_message",
+    "key_original",
+    "value",
+    "value_base64",
+    "value_subject",
+    "value_schema_id",
+    "value_schema_guid",
+    "value_schema_message",
+    "value_original",
+];
 const EXAMPLE: &str = r#"one object such as {"key":"a","value":"b"}"#;
 
 #[derive(Default)]
@@ -18,7 +43,10 @@ pub(super) struct Line<'a> {
     /// As JSON.
     pub(super) topic: Option<&'a str>,
     pub(super) partition: Option<u32>,
-    pub(super) has_offset: bool,
+    /// As JSON.
+    pub(super) offset: Option<&'a str>,
+    pub(super) has_value_before_offset: bool,
+    pub(super) has_headers: bool,
     pub(super) timestamp: Option<i64>,
     pub(super) headers: Vec<(Bytes, Option<Bytes>)>,
     pub(super) key: Field<'a>,
@@ -30,6 +58,7 @@ pub(super) struct Line<'a> {
 pub(super) struct Field<'a> {
     pub(super) content: Option<Content<'a>>,
     pub(super) schema: Option<Box<FieldSchema>>,
+    pub(super) origin: Origin,
 }
 
 pub(super) enum Content<'a> {
@@ -59,32 +88,51 @@ pub(super) struct Original {
 impl<'a> Line<'a> {
     /// `number` is that of the line in which the text begins.
     pub(super) fn parse(text: &'a str, number: u64) -> Result<Self> {
-        ensure!(
-            text.trim_ascii_start().starts_with('{'),
-            "a record must be {EXAMPLE}"
-        );
-        let line: Self = serde_json::from_str(text).map_err(|error| {
-            let place = match error.line() as u64 {
-                0 | 1 => " at column".to_owned(),
-                line => format!(" at line {} column", number + line - 1),
-            };
-            let own_place = format!(" at line {} column", error.line());
-            if error.is_eof() {
-                anyhow!("the JSON is cut off")
-            } else {
-                anyhow!(error.to_string().replace(&own_place, &place))
-            }
-        })?;
+        let line: Self = parse_object(text, number)?;
         ensure!(
             line.value.content.is_some(),
             "`value` is missing. For a tombstone, set it to null"
         );
         ensure!(
             line.timestamp.is_none_or(|it| it >= -1),
-            "`timestamp` must be milliseconds since 1970"
+            "`timestamp` must be milliseconds since 1970, or an ISO time since then"
         );
         Ok(line)
     }
+
+    /// The records that the REST proxy has fetched have our fields, except for the timestamp.
+    pub(super) fn is_of_proxy(&self) -> bool {
+        self.offset.is_some() && self.timestamp.is_none()
+    }
+
+    /// rpk has our fields in another order, and leaves out the headers if there are none.
+    pub(super) fn is_of_rpk(&self) -> bool {
+        let has_position =
+            self.topic.is_some() && self.partition.is_some() && self.offset.is_some();
+        has_position
+            && self.timestamp.is_some()
+            && (self.has_value_before_offset || !self.has_headers)
+    }
+}
+
+/// An error names its place in the file, in whose line `number` the text begins.
+pub(super) fn parse_object<'a, T: Deserialize<'a>>(text: &'a str, number: u64) -> Result<T> {
+    ensure!(
+        text.trim_ascii_start().starts_with('{'),
+        "a record must be {EXAMPLE}"
+    );
+    serde_json::from_str(text).map_err(|error| {
+        let place = match error.line() as u64 {
+            0 | 1 => " at column".to_owned(),
+            line => format!(" at line {} column", number + line - 1),
+        };
+        let own_place = format!(" at line {} column", error.line());
+        if error.is_eof() {
+            anyhow!("the JSON is cut off")
+        } else {
+            anyhow!(error.to_string().replace(&own_place, &place))
+        }
+    })
 }
 
 /// A string that is copied only if it has escapes.
@@ -113,11 +161,18 @@ impl<'a> Visitor<'a> for Members {
                 b"topic" => line.topic = Some(map.next_value::<&RawValue>()?.get()),
                 b"partition" => line.partition = map.next_value()?,
                 b"offset" => {
-                    IgnoredAny = map.next_value()?;
-                    line.has_offset = true;
+                    line.offset = Some(map.next_value::<&RawValue>()?.get());
+                    line.has_value_before_offset = line.value.content.is_some();
                 }
-                b"timestamp" => line.timestamp = map.next_value()?,
-                b"headers" => Headers(line.headers) = map.next_value()?,
+                b"timestamp" => {
+                    let json: Option<&RawValue> = map.next_value()?;
+                    let millis = json.map(|json| timestamp(json.get())).transpose();
+                    line.timestamp = millis.map_err(Error::custom)?;
+                }
+                b"headers" => {
+                    Headers(line.headers) = map.next_value()?;
+                    line.has_headers = true;
+                }
                 [b'k', b'e', b'y', suffix @ ..] => line.key.take(&name, suffix, &mut map)?,
                 [b'v', b'a', b'l', b'u', b'e', suffix @ ..] => {
                     line.value.take(&name, suffix, &mut map)?
@@ -162,7 +217,7 @@ impl<'a> Field<'a> {
         Ok(())
     }
 
-    fn schema(&mut self) -> &mut FieldSchema {
+    pub(super) fn schema(&mut self) -> &mut FieldSchema {
         self.schema.get_or_insert_default()
     }
 

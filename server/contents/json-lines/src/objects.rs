@@ -2,8 +2,29 @@
 //!
 //! Only brackets and strings are followed, and the parser judges the rest. So whatever is malformed is still returned
 //! as an object, and as early as possible, so that one bad line does not swallow the file.
+//!
+//! A request to the REST proxy has all its records in one object. A long one is returned as several such objects.
 
-use memchr::memchr;
+use memchr::{memchr, memchr_iter};
+
+use crate::Contents;
+use crate::exports::Object;
+use crate::line::without_layout;
+
+const LIST_START: &[u8] = br#"{"records":["#;
+const LIST_END: &[u8] = b"]}";
+/// A shorter list stays whole, so that none of it is written if it is malformed.
+const LONG_LIST_BYTES: usize = 128 << 10;
+
+/// Whether the latest object is a long list of records.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum List {
+    #[default]
+    Unknown,
+    No,
+    /// Each further record is returned as a list of its own.
+    Yes,
+}
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum State {
@@ -15,6 +36,8 @@ enum State {
     },
     String,
     Escape,
+    /// After a comma at which a list may be cut.
+    Cut,
     /// In something that is no object, which ends with its line.
     Stray,
 }
@@ -22,6 +45,9 @@ enum State {
 #[derive(Default)]
 pub(crate) struct Objects {
     state: State,
+    list: List,
+    /// A value is never cut, so this follows the same decision as the reader.
+    pub(crate) contents: Option<Contents>,
     /// The open brackets of the object.
     depth: usize,
     is_in_array: bool,
@@ -39,7 +65,15 @@ impl Objects {
         let mut start = 0;
         if self.state == State::Between {
             self.text.clear();
+            self.list = List::Unknown;
             start = self.skip(bytes);
+        } else if self.state == State::Cut {
+            start = bytes.len() - bytes.trim_ascii_start().len();
+            self.line_ends += memchr_iter(b'\n', &bytes[..start]).count() as u64;
+            if start == bytes.len() {
+                return (start, false);
+            }
+            self.resume_list();
         }
         let (count, is_complete) = match self.state {
             State::Between => (0, false),
@@ -48,14 +82,61 @@ impl Objects {
             _ => self.follow(&bytes[start..]),
         };
         self.text.extend_from_slice(&bytes[start..start + count]);
+        if self.state == State::Cut {
+            return (start + count, self.cut_list());
+        }
         if is_complete {
             self.state = State::Between;
+            self.contents = self.contents.or_else(|| contents_of(&self.text));
         }
         (start + count, is_complete)
     }
 
+    /// If `text` is the start of a list of records, ends the list in place of its last comma, and returns `true`.
+    fn cut_list(&mut self) -> bool {
+        let closed = [&self.text[..self.text.len() - 1], LIST_END].concat();
+        if self.list == List::Unknown {
+            let contents = || self.contents.or_else(|| contents_of(&closed));
+            if !without_layout(&closed).starts_with(LIST_START)
+                || contents() != Some(Contents::Records)
+            {
+                (self.list, self.state) = (
+                    List::No,
+                    State::Object {
+                        expects_value: true,
+                    },
+                );
+                return false;
+            }
+            (self.list, self.contents) = (List::Yes, Some(Contents::Records));
+        }
+        self.text = closed;
+        true
+    }
+
+    fn resume_list(&mut self) {
+        self.text = LIST_START.to_vec();
+        self.first_line = self.line_ends + 1;
+        self.state = State::Object {
+            expects_value: true,
+        };
+    }
+
+    /// Whether a comma after so many further bytes may be between the records of a long list.
+    fn may_cut(&self, count: usize) -> bool {
+        self.depth == 2
+            && match self.list {
+                List::Unknown => self.text.len() + count >= LONG_LIST_BYTES,
+                List::No => false,
+                List::Yes => true,
+            }
+    }
+
     /// At the end of the input: whether `text` is an object that was cut off.
     pub(crate) fn finish(&mut self) -> bool {
+        if self.state == State::Cut {
+            self.resume_list();
+        }
         std::mem::take(&mut self.state) != State::Between
     }
 
@@ -112,11 +193,19 @@ impl Objects {
                     self.depth -= 1;
                     object(false)
                 }
+                (_, b',') if self.may_cut(index) => {
+                    self.state = State::Cut;
+                    return (index + 1, false);
+                }
                 _ => object(matches!(byte, b':' | b',')),
             };
         }
         (bytes.len(), false)
     }
+}
+
+fn contents_of(object: &[u8]) -> Option<Contents> {
+    Some(Contents::of(&Object::parse(&String::from_utf8_lossy(object))?).0)
 }
 
 #[cfg(test)]

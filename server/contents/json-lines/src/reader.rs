@@ -1,22 +1,26 @@
-//! Turns lines into records, and decides which schema each key and value gets.
+//! Turns lines into records.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
+use std::hash::BuildHasher as _;
 use std::io::Read;
 use std::iter::from_fn;
 use std::ops::Range;
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail};
 use memchr::memmem::find_iter;
+use serde::de::IgnoredAny;
 
-use super::exports::{Doubt, Translator, is_of_kcat, looks_like_base64};
-use super::line::{Content, Field, FieldSchema, Line, Original, from_base64};
+use super::contents::{Certainty, as_values};
+use super::exports::{Doubt, Object, Translated, Translator, is_of_kcat, looks_like_base64};
+use super::line::{Content, Line, from_base64, parse_object};
 use super::target::Warning;
-use super::{Choice, Entry, Part, SchemaName, Target};
+use super::{Contents, Entry, Origin, Part, Target, values};
 use crate::input::{Format, Pieces, with_windows_1252};
 
 /// The years 2001 to 2286 in seconds, which as milliseconds are early in 1970.
 const SECONDS: Range<i64> = 1_000_000_000..10_000_000_000;
+const MAX_WATCHED_PARTITIONS: usize = 100_000;
 
 /// The records of a file, which is read as they are taken. The caller must stop at the first error.
 pub fn read(
@@ -25,7 +29,13 @@ pub fn read(
     warn: impl Fn(&str) + Send + Sync + 'static,
 ) -> impl Iterator<Item = Result<Entry>> + Send {
     let warn = Arc::new(warn);
-    let mut objects = Pieces::new(Box::new(input), Format::Json, warn.clone());
+    let format = match target.options.key_separator {
+        Some(_) => Format::Text,
+        None => Format::Json,
+    };
+    let mut objects = Pieces::new(Box::new(input), format, warn.clone())
+        .with_contents(target.options.contents)
+        .with_records_up_to(target.max_record_bytes);
     let (mut reader, mut entries) = (Reader::new(target), VecDeque::new());
     from_fn(move || {
         while entries.is_empty() {
@@ -49,8 +59,10 @@ pub struct Reader {
     /// Whether strings in `key` and in `value` are Base64, although the file does not say so.
     pub is_base64: [bool; 2],
     first_topic: Option<String>,
-    /// The latest line, and how many objects have begun in it.
+    /// The latest line, and how many records have begun in it.
     place: (u64, u64),
+    /// The latest offset, by the hash of its topic and partition.
+    offsets: HashMap<u64, u64>,
 }
 
 impl Reader {
@@ -60,28 +72,50 @@ impl Reader {
             is_base64: [false; 2],
             first_topic: None,
             place: (0, 0),
+            offsets: HashMap::new(),
         }
     }
 
     /// Passes the records of an object to `take`. Empty text has none, and another tool's list can have several.
     pub fn read(&mut self, number: u64, object: &[u8], take: &mut dyn FnMut(Entry)) -> Result<()> {
-        if object.is_empty() {
+        if object.trim_ascii().is_empty() {
             return Ok(());
         }
-        let before = if self.place.0 == number {
-            self.place.1
-        } else {
-            0
-        };
-        self.place = (number, before + 1);
+        if self.place.0 != number {
+            self.place = (number, 0);
+        }
         let read = match str::from_utf8(object) {
             Ok(text) => self.read_text(number, text, take),
             Err(_) => self.read_bytes(number, object, take),
         };
-        read.map_err(|cause| match before {
+        read.map_err(|cause| match self.place.1 {
             0 => cause,
-            _ => anyhow!("in its record {}, {cause}", before + 1),
+            before => anyhow!("in its record {}, {cause}", before + 1),
         })
+    }
+
+    /// What the file has. If `text` is its first object, this decides, and tells the user.
+    fn contents(&mut self, number: u64, text: &str) -> Result<Contents> {
+        let target = &mut self.target;
+        if let Some(contents) = target.options.contents {
+            return Ok(contents);
+        }
+        if !text.starts_with('{') {
+            let advice = target.advice(
+                "use -K SEPARATOR in place of --json",
+                "add :key-separator=TEXT to the path",
+            );
+            bail!("a record must be one object of JSON. If each line begins with a key, {advice}");
+        }
+        IgnoredAny = parse_object(text, number)?;
+        let object = Object::parse(text).context("a name has half of a surrogate pair")?;
+        let (contents, certainty) = Contents::of(&object);
+        match (certainty, &target.inform) {
+            (Certainty::Doubtful, _) => target.warnings.push(contents.notice(target.loader)),
+            (Certainty::Likely, Some(inform)) => inform(&contents.notice(target.loader)),
+            _ => {}
+        }
+        Ok(*target.options.contents.insert(contents))
     }
 
     /// Reads an object that is not UTF-8.
@@ -92,7 +126,7 @@ impl Reader {
         take: &mut dyn FnMut(Entry),
     ) -> Result<()> {
         let latin1 = String::from_iter(object.iter().copied().map(char::from));
-        if !is_of_kcat(&latin1) {
+        if !is_of_kcat(&latin1) || self.contents(number, &latin1)? == Contents::Values {
             self.doubt(number, Doubt::Windows1252);
             return self.read_text(number, &with_windows_1252(object), take);
         }
@@ -104,6 +138,11 @@ impl Reader {
     }
 
     fn read_text(&mut self, number: u64, text: &str, take: &mut dyn FnMut(Entry)) -> Result<()> {
+        if self.contents(number, text)? == Contents::Values {
+            let line = values::line(text, number, &self.target)?;
+            take(self.entry(number, line, false)?);
+            return Ok(());
+        }
         // Go writes this escape for bytes that are not UTF-8, and rpk's records have the same fields as ours.
         let is_escape =
             |at: usize| (at - text[..at].trim_end_matches('\\').len()).is_multiple_of(2);
@@ -113,33 +152,48 @@ impl Reader {
         let error = match Line::parse(text, number) {
             Ok(mut line) => {
                 self.apply_base64(number, &mut line)?;
-                take(self.entry(number, line)?);
+                let is_of_rpk = line.is_of_rpk();
+                let is_export = is_of_rpk || line.is_of_proxy();
+                for field in [&mut line.key, &mut line.value] {
+                    if is_export && field.schema.is_none() {
+                        field.origin = Origin::PossiblyDecoded;
+                    }
+                }
+                take(self.entry(number, line, is_of_rpk)?);
                 return Ok(());
             }
             Err(error) => error,
         };
         let mut translator = Translator::new(&self.target, self.is_base64);
-        let lines = translator.translate(text)?.ok_or(error)?;
+        let lines = translator
+            .translate(text)
+            .and_then(|lines| lines.ok_or(error));
+        let lines = lines.map_err(|cause| match parse_object(text, number) {
+            Ok(IgnoredAny) => anyhow!("{cause}. {}", as_values(self.target.loader)),
+            Err(malformed) => malformed,
+        })?;
         self.read_translated(number, &lines, translator.doubts, take)
     }
 
     fn read_translated(
         &mut self,
         number: u64,
-        lines: &[String],
+        lines: &[Translated],
         doubts: Vec<Doubt>,
         take: &mut dyn FnMut(Entry),
     ) -> Result<()> {
         doubts.into_iter().for_each(|it| self.doubt(number, it));
-        for line in lines {
-            take(self.entry(number, Line::parse(line, number)?)?);
+        for translated in lines {
+            let mut line = Line::parse(&translated.text, number)?;
+            [line.key.origin, line.value.origin] = translated.origins;
+            take(self.entry(number, line, translated.is_of_rpk)?);
         }
         Ok(())
     }
 
-    /// The REST proxy's records have our fields except for the timestamp, and in its binary format they are in Base64.
+    /// In the REST proxy's binary format, keys and values are in Base64.
     fn apply_base64(&mut self, number: u64, line: &mut Line<'_>) -> Result<()> {
-        let is_of_proxy = line.has_offset && line.timestamp.is_none();
+        let is_of_proxy = line.is_of_proxy();
         for (part, field) in [(Part::Key, &mut line.key), (Part::Value, &mut line.value)] {
             let is_base64 = self.is_base64[part as usize];
             let json = match field.content {
@@ -163,7 +217,8 @@ impl Reader {
             .warn(Warning::Doubt(doubt), number, |topic| doubt.text(topic));
     }
 
-    fn entry(&mut self, number: u64, line: Line<'_>) -> Result<Entry> {
+    fn entry(&mut self, number: u64, line: Line<'_>, is_of_rpk: bool) -> Result<Entry> {
+        self.check_order(number, &line);
         if !self.target.ignores_timestamps && line.timestamp.is_some_and(|it| SECONDS.contains(&it))
         {
             self.doubt(number, Doubt::Seconds);
@@ -184,117 +239,29 @@ impl Reader {
             headers: line.headers,
         };
         // Headers return in the reverse of the order in which the writer took them out.
-        self.fill(&mut entry, Part::Value, line.value)?;
-        self.fill(&mut entry, Part::Key, line.key)?;
+        self.target
+            .fill(&mut entry, Part::Value, line.value, is_of_rpk)?;
+        self.target
+            .fill(&mut entry, Part::Key, line.key, is_of_rpk)?;
         self.target.check_accepted(&entry)?;
+        self.place.1 += 1;
         Ok(entry)
     }
 
-    fn fill(&mut self, entry: &mut Entry, part: Part, field: Field<'_>) -> Result<()> {
-        let Some(mut choice) = self.choice(part, &field)? else {
-            *entry.part_mut(part) = field.plain()?;
-            self.target.check_plain(entry, part);
-            return Ok(());
+    /// Warns if the offset is below that of the partition's previous record.
+    fn check_order(&mut self, number: u64, line: &Line<'_>) {
+        let Some(offset) = line
+            .offset
+            .and_then(|json| json.trim_matches('"').parse().ok())
+        else {
+            return;
         };
-        let schema = field.schema.map(|it| *it).unwrap_or_default();
-        let json = match field.content {
-            None => return Ok(()),
-            // A saved tombstone has no schema id, unlike a null that a schema allows.
-            Some(Content::Json("null")) if schema.id.is_none() => return Ok(()),
-            Some(Content::Json(json)) => json,
-            Some(Content::Binary(_)) => bail!(
-                "`{}_base64` cannot be encoded by a schema. Save the records with `consume --json --decode`",
-                part.name()
-            ),
-        };
-        let is_replaced = self.target.replace_missing(entry.line, part, &mut choice)?;
-        let is_overridden = self
-            .target
-            .chosen(part)
-            .is_some_and(|it| it.message.is_none());
-        if is_replaced || (is_overridden && schema.guid.is_some()) {
-            self.target.match_message(entry.line, part, &mut choice)?;
+        if self.offsets.len() == MAX_WATCHED_PARTITIONS {
+            self.offsets.clear();
         }
-        if let Some(original) = schema.original
-            && self.restore(entry, part, &choice, json, original)?
-        {
-            self.target.check_encoded(entry, part, &choice);
-            Ok(())
-        } else if is_replaced {
-            self.target.encode_earlier(entry, part, &choice, json)
-        } else {
-            self.target.encode(entry, part, &choice, json)
+        let partition = self.offsets.hasher().hash_one((line.topic, line.partition));
+        if self.offsets.insert(partition, offset) > Some(offset) {
+            self.doubt(number, Doubt::FallingOffsets);
         }
-    }
-
-    fn choice(&self, part: Part, field: &Field<'_>) -> Result<Option<Choice>> {
-        let (chosen, usual) = (
-            self.target.chosen(part),
-            &self.target.subjects[part as usize],
-        );
-        let schema = field.schema.as_deref();
-        // Saved text is always a string, so the topic's subject never changes a copy.
-        let is_text = !matches!(field.content, Some(Content::Json(it)) if !it.starts_with('"'));
-        let name = match (chosen, schema, usual) {
-            (Some(chosen), ..) => chosen.name.clone(),
-            (
-                _,
-                Some(FieldSchema {
-                    subject: Some(it), ..
-                }),
-                _,
-            ) => SchemaName::Subject(it.clone(), None),
-            (
-                _,
-                Some(FieldSchema {
-                    guid: Some(it), id, ..
-                }),
-                _,
-            ) => SchemaName::Guid(it.parse().context("the schema's guid is no UUID")?, *id),
-            (_, Some(FieldSchema { id: Some(id), .. }), _) => SchemaName::Id(*id),
-            (.., Some(subject)) if !is_text => SchemaName::Subject(subject.clone(), None),
-            _ => {
-                let has_message = schema.is_some_and(|it| it.message.is_some());
-                ensure!(
-                    !has_message,
-                    "`{0}_schema_message` needs `{0}_subject`; remove it to write plain JSON",
-                    part.name()
-                );
-                return Ok(None);
-            }
-        };
-        let message = chosen.and_then(|it| it.message.clone());
-        let message = message.or_else(|| schema?.message.clone());
-        Ok(Some(Choice { name, message }))
-    }
-
-    /// Puts the original bytes and headers into `entry`, unless `json` was edited. Returns whether it did.
-    fn restore(
-        &mut self,
-        entry: &mut Entry,
-        part: Part,
-        choice: &Choice,
-        json: &str,
-        original: Original,
-    ) -> Result<bool> {
-        let mut data = from_base64(&original.base64)?;
-        let mut headers = Vec::new();
-        for (at, value) in original.headers {
-            headers.push((at, value.as_deref().map(from_base64).transpose()?));
-        }
-        let last = headers.last_mut().and_then(|(_, it)| it.as_deref_mut());
-        if !self
-            .target
-            .schemas()?
-            .restore(choice, json, &mut data, last)?
-        {
-            return Ok(false);
-        }
-        for (at, value) in headers {
-            let header = (part.header().into(), value.map(Into::into));
-            entry.headers.insert(at.min(entry.headers.len()), header);
-        }
-        *entry.part_mut(part) = Some(data.into());
-        Ok(true)
     }
 }

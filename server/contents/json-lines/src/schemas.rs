@@ -20,6 +20,21 @@ pub struct Choice {
     pub message: Option<String>,
 }
 
+/// What has printed the JSON of a key or value. That decides how Avro's decimals and bytes are spelt.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Origin {
+    /// A person, an application or Highwater.
+    #[default]
+    Own,
+    /// A tool that prints Avro's JSON encoding, and says that it has decoded this.
+    Decoded,
+    /// Such a tool, if it does not say so.
+    PossiblyDecoded,
+    /// Its spelling depends on its release, which the export does not name.
+    RedpandaConsole,
+    Akhq,
+}
+
 pub struct Encoded {
     pub data: Vec<u8>,
     /// A value that fits its type, but not its logical type.
@@ -45,7 +60,17 @@ pub trait Schemas: Send {
     /// Fails if there is no such schema.
     fn check(&mut self, choice: &Choice) -> Result<()>;
 
-    fn encode(&mut self, choice: &Choice, json: &str) -> Result<Encoded>;
+    fn encode(&mut self, choice: &Choice, json: &str) -> Result<Encoded> {
+        Ok(self.encode_from(Origin::Own, choice, json)?.0)
+    }
+
+    /// Also says how a string was read that `origin` may have meant otherwise.
+    fn encode_from(
+        &mut self,
+        origin: Origin,
+        choice: &Choice,
+        json: &str,
+    ) -> Result<(Encoded, Option<String>)>;
 
     /// The JSON of a key or value, or `None` if neither it nor its header names a schema.
     fn decode(&mut self, data: &[u8], header: Option<&[u8]>) -> Option<Result<String>>;

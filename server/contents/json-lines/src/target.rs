@@ -6,7 +6,8 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use highwater_host::clock::now_ms;
 
 use super::exports::Doubt;
-use super::{Choice, Entry, Part, SchemaName, Schemas};
+use super::input::Warn;
+use super::{Choice, Entry, Options, Origin, Part, SchemaName, Schemas};
 
 const MAX_LOSSES: usize = 1000;
 
@@ -20,9 +21,24 @@ pub enum Loader {
     },
 }
 
+impl Loader {
+    /// The advice to give one of the [`Options`].
+    pub(super) fn add_option(self, name: &str, value: &str) -> String {
+        match self {
+            Self::Produce => format!("add --{name} {value}"),
+            Self::Startup { .. } => format!("add :{name}={value} to the path"),
+        }
+    }
+}
+
 pub struct Target {
     topic: String,
     pub loader: Loader,
+    pub options: Options,
+    /// Receives what the user should know, but is no warning.
+    pub inform: Option<Warn>,
+    /// The topic's `max.message.bytes`, or 0 if it is unknown.
+    pub(super) max_record_bytes: usize,
     /// The topic's number of partitions.
     pub partitions: u32,
     pub ignores_partitions: bool,
@@ -30,7 +46,7 @@ pub struct Target {
     /// Records before this time are due for deletion.
     retained_since: i64,
     has_append_time: bool,
-    is_compacted: bool,
+    pub(super) is_compacted: bool,
     /// The oldest timestamp that the topic accepts, and by how much one may be ahead of the clock.
     accepted_since: i64,
     max_ahead_ms: i64,
@@ -58,6 +74,7 @@ pub(super) enum Warning {
     CurrentSchema(Part),
     FirstMessage(Part),
     LogicalType(Part),
+    Guess(Part),
 }
 
 impl Target {
@@ -70,6 +87,9 @@ impl Target {
             subjects: Part::BOTH.map(subject),
             topic: topic.to_owned(),
             loader: Loader::Produce,
+            options: Options::default(),
+            inform: None,
+            max_record_bytes: 0,
             partitions,
             ignores_partitions: false,
             ignores_timestamps: false,
@@ -106,6 +126,7 @@ impl Target {
                 "message.timestamp.after.max.ms" => {
                     self.max_ahead_ms = value.parse().unwrap_or(i64::MAX)
                 }
+                "max.message.bytes" => self.max_record_bytes = value.parse().unwrap_or(0),
                 "retention.ms" => retention_ms = value.parse::<i64>().ok(),
                 "message.timestamp.type" => self.has_append_time = value == "LogAppendTime",
                 _ => {}
@@ -135,7 +156,7 @@ impl Target {
         self.schemas.as_mut().context(message)
     }
 
-    fn advice<T>(&self, for_produce: T, for_startup: T) -> T {
+    pub(super) fn advice<T>(&self, for_produce: T, for_startup: T) -> T {
         match self.loader {
             Loader::Produce => for_produce,
             Loader::Startup { .. } => for_startup,
@@ -257,13 +278,32 @@ impl Target {
         choice: &Choice,
         json: &str,
     ) -> Result<()> {
+        self.encode_from(Origin::Own, entry, part, choice, json)
+    }
+
+    pub(super) fn encode_from(
+        &mut self,
+        origin: Origin,
+        entry: &mut Entry,
+        part: Part,
+        choice: &Choice,
+        json: &str,
+    ) -> Result<()> {
         let (name, header) = (part.name(), part.header());
         let has_header = entry.headers.iter().any(|(key, _)| key == header);
         ensure!(!has_header, "the header {header} would override the schema");
         let schemas = self.schemas()?;
         schemas.check(choice)?;
-        let encoded = (schemas.encode(choice, json))
+        let (encoded, guess) = (schemas.encode_from(origin, choice, json))
             .map_err(|cause| anyhow!("the {name} does not fit the schema: {cause}"))?;
+        if let Some(guess) = guess {
+            self.warn(Warning::Guess(part), entry.line, |_| {
+                format!(
+                    "in the {name}, {guess}, but the export does not show whether that was meant. For an exact copy, \
+                     save the records with `consume --json`."
+                )
+            });
+        }
         if let Some(misfit) = encoded.misfit {
             self.warn(Warning::LogicalType(part), entry.line, |_| {
                 format!("the {name} is written, but consumers that apply logical types will fail on it: {misfit}.")

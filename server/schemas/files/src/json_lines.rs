@@ -2,7 +2,8 @@
 //! depends on it, but not on the registry.
 
 use anyhow::{Context as _, Result, anyhow};
-use highwater_json_lines::{self as json_lines, Choice, Encoded, SchemaName, Schemas};
+use highwater_json_lines::{self as json_lines, Choice, Encoded, Origin, SchemaName, Schemas};
+use highwater_schema_formats::{Checked, Spelling};
 use highwater_subjects::{Decoded, Decoder, Encoder, Subjects};
 use serde_json::Value;
 
@@ -84,11 +85,27 @@ impl Schemas for Registered {
         self.encoder(choice).map(drop)
     }
 
-    fn encode(&mut self, choice: &Choice, json: &str) -> Result<Encoded> {
-        let encoded = self.encoder(choice)?.encode_checked(json);
-        let (data, misfit) = encoded.map_err(|cause| anyhow!("{cause}"))?;
-        let misfit = misfit.map(|it| it.to_string());
-        Ok(Encoded { data, misfit })
+    fn encode_from(
+        &mut self,
+        origin: Origin,
+        choice: &Choice,
+        json: &str,
+    ) -> Result<(Encoded, Option<String>)> {
+        let spelling = match origin {
+            Origin::Own => Spelling::Own,
+            Origin::Decoded => Spelling::Avro,
+            Origin::PossiblyDecoded => Spelling::AvroOrPlain,
+            Origin::RedpandaConsole => Spelling::AvroOrGo,
+            Origin::Akhq => Spelling::Base64,
+        };
+        let checked = self.encoder(choice)?.encode_spelt(json, spelling);
+        let Checked {
+            data,
+            misfit,
+            guess,
+        } = checked.map_err(|cause| anyhow!("{cause}"))?;
+        let misfit = misfit.map(|misfit| misfit.to_string());
+        Ok((Encoded { data, misfit }, guess))
     }
 
     fn decode(&mut self, data: &[u8], header: Option<&[u8]>) -> Option<Result<String>> {

@@ -18,7 +18,8 @@ use crate::verdict::Guarantee;
                   highwater drill --input orders=orders.jsonl --output invoices --expect at-least-once -- python app.py"
 )]
 pub struct DrillArguments {
-    /// Records for the application to read, in the format of `produce --json`; may be repeated
+    /// Records for the application to read, in the format of `produce --json`; PATH may end in :key-field=NAME,
+    /// :key-separator=TEXT, :as=values or :as=records; may be repeated
     #[arg(long, value_name = "[TOPIC=]PATH", required = true)]
     pub(crate) input: Vec<String>,
 

@@ -2,6 +2,7 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Seek as _};
 use std::ops::RangeInclusive;
+use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -83,6 +84,7 @@ impl Drop for Running {
 pub(crate) struct Cluster {
     pub(crate) addresses: Addresses,
     admin: admin::Cluster,
+    log: std::fs::File,
     _process: Running,
 }
 
@@ -120,6 +122,7 @@ impl Cluster {
         command.args(arguments.topic.iter().map(|it| format!("--topic={it}")));
         command.args(arguments.schemas.iter().map(|it| format!("--schemas={it}")));
         command.args(records.iter().map(|it| format!("--records={it}")));
+        command.arg("--log=warn,highwater_assembly::initial=info");
         command.args(arguments.port.map(|it| format!("--port={it}")));
         let registry = arguments.schema_registry.map(Option::unwrap_or_default);
         command.args(registry.map(|port| format!("--schema-registry={port}")));
@@ -144,8 +147,21 @@ impl Cluster {
         Ok(Self {
             admin: admin::Cluster::new(servers, &properties, "highwater-drill")?,
             addresses,
+            log,
             _process: process,
         })
+    }
+
+    /// What the cluster has said about its files of records.
+    pub(crate) fn notes_on_files(&self) -> Result<Vec<String>> {
+        // The cluster shares the file's position.
+        let mut log = vec![0; self.log.metadata()?.len().try_into()?];
+        self.log.read_exact_at(&mut log, 0)?;
+        let note = |line: &str| Some(line.split_once("initial.records: ")?.1.to_owned());
+        Ok(String::from_utf8_lossy(&log)
+            .lines()
+            .filter_map(note)
+            .collect())
     }
 
     /// Makes a call of the control API, which is a GET if `body` is null. The inner error is a conflict.

@@ -51,7 +51,6 @@ pub async fn drill(arguments: &DrillArguments) -> Report {
 
 async fn fill(arguments: &DrillArguments, report: &mut Report) -> Result<()> {
     let status = Status;
-    status.show("Running the application twice without faults");
     let is_chosen = |it: &&Scenario| {
         arguments.scenario.is_empty() || arguments.scenario.iter().any(|name| name == it.name)
     };
@@ -59,6 +58,7 @@ async fn fill(arguments: &DrillArguments, report: &mut Report) -> Result<()> {
     let jobs = jobs(arguments)?;
     let is_parallel = jobs > 1 && chosen.len() > 1;
     let input = Input::read(arguments).await?;
+    status.show("Running the application twice without faults");
     report.input_records = input.count();
     let mut reference = match Box::pin(Reference::take(arguments, &input, is_parallel)).await? {
         Ok(reference) => reference,

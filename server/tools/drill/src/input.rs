@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write as _;
 use std::ops::Range;
 
 use anyhow::{Context as _, Result, ensure};
@@ -79,6 +80,9 @@ impl Input {
     /// Lets a test cluster load the files, so that their format, schemas and partitioning are exactly the cluster's.
     pub(crate) async fn read(arguments: &DrillArguments) -> Result<Self> {
         let cluster = Cluster::start(arguments, &arguments.input).await?;
+        for note in cluster.notes_on_files()? {
+            writeln!(std::io::stderr(), "{note}")?;
+        }
         let mut counts = BTreeMap::new();
         for partition in cluster.partitions().await? {
             *counts.entry(partition.topic).or_insert(0) += 1;

@@ -10,6 +10,7 @@ pub(crate) enum Doubt {
     Windows1252,
     RawBytes,
     Seconds,
+    FallingOffsets,
     /// The record has no value, in the way of this tool.
     NoValue(&'static str),
     /// The tool has parsed JSON and printed it again.
@@ -45,6 +46,10 @@ impl Doubt {
             Self::Seconds => {
                 "the timestamp looks like seconds, but is read as milliseconds, which is a time in 1970.".to_owned()
             }
+            Self::FallingOffsets => "the offsets of a partition fall, as in an export with the newest record first. \
+                Records are written in the file's order, so a key can end with an old value. To keep their original \
+                order, load the output of `jq -s 'flatten | sort_by(.offset // .Offset)' FILE` instead."
+                .to_owned(),
             Self::NoValue(tool) => format!(
                 "the record has no value, and is written as a tombstone, which deletes its key from a compacted \
                  topic. That is how {tool} shows a tombstone, and possibly an empty value."

@@ -21,20 +21,24 @@ const BASE64: GeneralPurpose =
 pub(super) type Header = (Vec<u8>, Option<Vec<u8>>);
 
 /// The members of an object, in their order and with their JSON.
-pub(super) struct Object<'a>(pub(super) Vec<(String, &'a str)>);
+pub(crate) struct Object<'a>(pub(crate) Vec<(String, &'a str)>);
 
 impl<'a> Object<'a> {
-    pub(super) fn parse(json: &'a str) -> Option<Self> {
+    pub(crate) fn parse(json: &'a str) -> Option<Self> {
         let mut json = serde_json::Deserializer::from_str(json);
         json.deserialize_map(Object(Vec::new())).ok()
     }
 
-    pub(super) fn has(&self, name: &str) -> bool {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|(name, _)| &**name)
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
         self.0.iter().any(|(it, _)| it == name)
     }
 
     /// The JSON of the first of these members that is there and not null.
-    pub(super) fn get(&self, names: &[&str]) -> Option<&'a str> {
+    pub(crate) fn get(&self, names: &[&str]) -> Option<&'a str> {
         let mut members = self.0.iter();
         let found = members.find(|(name, json)| names.contains(&&**name) && *json != "null");
         found.map(|(_, json)| *json)
@@ -64,7 +68,7 @@ pub(super) fn string(json: &str) -> Option<String> {
     serde_json::from_str(json).ok()
 }
 
-pub(super) fn array(json: &str) -> Option<Vec<&str>> {
+pub(crate) fn array(json: &str) -> Option<Vec<&str>> {
     let items: Vec<&RawValue> = serde_json::from_str(json).ok()?;
     Some(items.into_iter().map(RawValue::get).collect())
 }
@@ -92,16 +96,20 @@ pub(super) fn looks_like_binary(text: &[u8]) -> bool {
             .is_ok_and(|it| str::from_utf8(&it).is_err())
 }
 
+/// As [`timestamp`], except that AKHQ has seconds with a fraction. A double has these to a microsecond.
+pub(super) fn timestamp_of(tool: Tool, json: &str) -> Result<i64> {
+    match json.parse::<f64>() {
+        Ok(seconds) if tool == Tool::Akhq => Ok((seconds * 1000.0).round() as i64),
+        _ => timestamp(json),
+    }
+}
+
 /// Milliseconds since 1970.
-pub(super) fn timestamp(tool: Tool, json: &str) -> Result<i64> {
-    let millis = match string(json) {
-        Some(text) => (text.parse::<DateTime<FixedOffset>>().ok()).map(|it| it.timestamp_millis()),
-        // Seconds with a fraction. A double has these to a microsecond.
-        None if tool == Tool::Akhq => {
-            (json.parse::<f64>().ok()).map(|it| (it * 1000.0).round() as i64)
-        }
-        None => json.parse().ok(),
-    };
+pub(crate) fn timestamp(json: &str) -> Result<i64> {
+    let millis = json.parse().ok().or_else(|| {
+        let time: DateTime<FixedOffset> = string(json)?.parse().ok()?;
+        Some(time.timestamp_millis())
+    });
     millis.with_context(|| {
         format!("the timestamp {json:.100} is neither milliseconds since 1970 nor an ISO time with a time zone")
     })

@@ -18,11 +18,12 @@ use serde_json::json;
 use serde_json::value::RawValue;
 
 pub(super) use self::doubt::Doubt;
-pub(super) use self::fields::looks_like_base64;
-use self::fields::{Object, Shown, array, base64, looks_like_binary, string};
+pub(super) use self::fields::{Object, array, looks_like_base64, timestamp};
+use self::fields::{Shown, base64, looks_like_binary, string};
+pub(super) use self::shapes::signatures;
 use self::shapes::{LAMBDA, REST_PROXY, RPK, SHAPES, Shape, Tool};
 use super::line::without_layout;
-use super::{Part, Target};
+use super::{Origin, Part, Target};
 
 /// A key or a value.
 enum Data {
@@ -32,6 +33,41 @@ enum Data {
     Json(String),
     /// What the tool has decoded by a schema.
     Decoded(String),
+}
+
+/// A record as a line of ours.
+pub(super) struct Translated {
+    pub(super) text: String,
+    /// Of the key and the value.
+    pub(super) origins: [Origin; 2],
+    pub(super) is_of_rpk: bool,
+}
+
+/// The names of a record's key or value, and those of its schema's id.
+fn names_of(part: Part) -> (&'static [&'static str], [&'static str; 2]) {
+    match part {
+        Part::Key => (&["key", "Key"], ["key_schema_id", "keySchemaId"]),
+        Part::Value => (
+            &["value", "Value", "payload", "message"],
+            ["value_schema_id", "valueSchemaId"],
+        ),
+    }
+}
+
+fn origin_of(tool: Tool, record: &Object<'_>, part: Part, data: &Data) -> Origin {
+    let (names, ids) = names_of(part);
+    let has_id = record.get(&ids).is_some();
+    match tool {
+        Tool::RedpandaConsole if matches!(data, Data::Decoded(_)) => Origin::RedpandaConsole,
+        Tool::Akhq if has_id => Origin::Akhq,
+        _ if has_id => Origin::Decoded,
+        // What kcat has not decoded is a string.
+        Tool::Kcat if record.get(names).is_some_and(|json| !json.starts_with('"')) => {
+            Origin::Decoded
+        }
+        Tool::Kcat | Tool::Akhq | Tool::RedpandaConsole | Tool::Lambda => Origin::Own,
+        _ => Origin::PossiblyDecoded,
+    }
 }
 
 /// Whether a line is a record that Highwater or another tool has saved.
@@ -80,7 +116,7 @@ impl Translator {
     }
 
     /// The lines for an object, or `None` if it is of no known tool.
-    pub(super) fn translate(&mut self, text: &str) -> Result<Option<Vec<String>>> {
+    pub(super) fn translate(&mut self, text: &str) -> Result<Option<Vec<Translated>>> {
         let Some(object) = Object::parse(text) else {
             return Ok(None);
         };
@@ -100,7 +136,7 @@ impl Translator {
         lines.map_err(|cause| anyhow!("this looks like an export of {}, but {cause}", shape.name))
     }
 
-    fn line(&mut self, shape: &Shape, record: &Object<'_>) -> Result<String> {
+    fn line(&mut self, shape: &Shape, record: &Object<'_>) -> Result<Translated> {
         if let Some((name, json)) = record.0.iter().find(|(name, _)| !shape.knows(name)) {
             bail!("it has the unknown field `{name:.100}`: {json:.100}");
         }
@@ -118,6 +154,11 @@ impl Translator {
             let number = number.with_context(|| format!("{json:.100} is no partition"))?;
             members.push(format!("\"partition\":{number}"));
         }
+        members.extend(
+            record
+                .get(&["offset", "Offset"])
+                .map(|json| format!("\"offset\":{json}")),
+        );
         // Without a timestamp, kcat may print 0.
         let has_time = record.string("tstype").is_none_or(|it| it != "unknown");
         if let Some(json) = record
@@ -126,7 +167,7 @@ impl Translator {
         {
             members.push(format!(
                 "\"timestamp\":{}",
-                fields::timestamp(shape.tool, json)?
+                fields::timestamp_of(shape.tool, json)?
             ));
         }
         if let Some(json) = record.get(&["headers", "Headers"]) {
@@ -143,22 +184,22 @@ impl Translator {
             }
             members.push(format!("\"headers\":{}", json!(headers)));
         }
+        let mut origins = [Origin::Own; 2];
         for part in Part::BOTH {
             let data = self.data(shape, record, part)?;
+            origins[part as usize] = origin_of(shape.tool, record, part, &data);
             members.push(self.members(part, data));
         }
-        Ok(format!("{{{}}}", members.join(",")))
+        Ok(Translated {
+            text: format!("{{{}}}", members.join(",")),
+            origins,
+            is_of_rpk: shape.tool == Tool::Rpk,
+        })
     }
 
     fn data(&mut self, shape: &Shape, record: &Object<'_>, part: Part) -> Result<Data> {
         let tool = shape.tool;
-        let (names, ids): (&[&str], _) = match part {
-            Part::Key => (&["key", "Key"], ["key_schema_id", "keySchemaId"]),
-            Part::Value => (
-                &["value", "Value", "payload", "message"],
-                ["value_schema_id", "valueSchemaId"],
-            ),
-        };
+        let (names, ids) = names_of(part);
         let Some(json) = record.get(names) else {
             if part == Part::Value && !names.iter().any(|it| record.has(it)) {
                 self.doubts.push(Doubt::NoValue(shape.name));

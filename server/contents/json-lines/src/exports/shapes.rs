@@ -106,6 +106,12 @@ pub(super) const SHAPES: &[Shape] = &[
     },
 ];
 
+/// Each set of fields that marks a saved record, whatever else the record has.
+pub(crate) fn signatures() -> impl Iterator<Item = &'static str> {
+    let of_tools = SHAPES.iter().map(|shape| shape.required);
+    of_tools.chain([RPK.required, "partition offset value"])
+}
+
 impl Shape {
     pub(super) fn knows(&self, field: &str) -> bool {
         let mut known = self.required.split(' ').chain(self.optional.split(' '));

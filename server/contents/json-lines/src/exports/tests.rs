@@ -3,12 +3,19 @@ use std::sync::mpsc;
 
 use bytes::Bytes;
 
-use crate::{Entry, Reader, Target, read};
+use crate::{Contents, Entry, Reader, Target, read};
 
 const TIME: i64 = 1_700_000_000_123;
 
 /// The records and the warnings. `TIME` and `ISO` in the text stand for one moment.
 fn load(text: impl AsRef<[u8]>) -> Result<(Vec<Entry>, String), String> {
+    load_as(Some(Contents::Records), text)
+}
+
+fn load_as(
+    contents: Option<Contents>,
+    text: impl AsRef<[u8]>,
+) -> Result<(Vec<Entry>, String), String> {
     let bytes = match str::from_utf8(text.as_ref()) {
         Ok(text) => (text.replace("ISO", "2023-11-14T23:13:20.123+01:00"))
             .replace(":TIME", &format!(":{TIME}"))
@@ -17,7 +24,9 @@ fn load(text: impl AsRef<[u8]>) -> Result<(Vec<Entry>, String), String> {
     };
     let (sender, warnings) = mpsc::channel();
     let warn = move |text: &str| sender.send(text.to_owned()).unwrap();
-    let entries = read(Cursor::new(bytes), Target::new("t", 2, None), warn);
+    let mut target = Target::new("t", 2, None);
+    target.options.contents = contents;
+    let entries = read(Cursor::new(bytes), target, warn);
     let entries = entries
         .collect::<Result<_, _>>()
         .map_err(|it| it.to_string())?;
@@ -56,7 +65,8 @@ fn every_tool_gives_the_same_record() {
             "key":"aw==","value":"eyJhIjoiw6kgYiJ9","headers":[{"h":[195,169]}]}]"#,
     ] {
         let text = export.replace("TEXT", r#""{\"a\":\"é b\"}""#);
-        let loaded = load(text.replace("JSON", "{\r\n  \"a\": \"é b\"\r\n}"));
+        let text = text.replace("JSON", "{\r\n  \"a\": \"é b\"\r\n}");
+        let loaded = load_as(None, text);
         assert_eq!(
             loaded,
             Ok((vec![expected.clone()], String::new())),
@@ -141,6 +151,26 @@ fn null_and_empty_are_kept_apart_and_what_is_open_is_said() {
         assert_eq!(entries[0].value, value.map(Bytes::from), "{members}");
         let is_as_told = warnings.contains(warning) && warnings.is_empty() == warning.is_empty();
         assert!(is_as_told, "{members}: {warnings}");
+    }
+}
+
+#[test]
+fn offsets_that_fall_within_a_partition_get_one_warning() {
+    for (positions, count) in [
+        ([("a", 0, 2), ("a", 0, 1), ("a", 0, 0)], 1),
+        ([("a", 0, 2), ("a", 1, 5), ("a", 0, 1)], 1),
+        ([("a", 0, 2), ("a", 1, 1), ("b", 0, 0)], 0),
+        ([("a", 0, 2), ("a", 0, 2), ("a", 0, 9)], 0),
+    ] {
+        for value in ["value", "payload"] {
+            let lines = positions.map(|(topic, partition, offset)| {
+                format!(
+                    r#"{{"topic":"{topic}","partition":{partition},"offset":{offset},"{value}":1}}"#
+                )
+            });
+            let (_, warnings) = load(lines.concat()).unwrap();
+            assert_eq!(warnings.matches("sort_by").count(), count, "{lines:?}");
+        }
     }
 }
 

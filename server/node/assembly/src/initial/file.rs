@@ -5,17 +5,19 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Error, Result, anyhow, bail, ensure};
 use highwater_config::{INITIAL_RECORDS, InitialRecords, StaticConfig};
 use highwater_host::fs;
-use highwater_json_lines::Entry;
+use highwater_json_lines::{Entry, Options};
 use highwater_replication::cluster::topic_name::is_internal;
 use highwater_storage::log_config::LogConfig;
 use highwater_storage::record_batch::RecordBatchBuilder;
 
 pub(super) const RETENTION: &str = "retention.ms";
+const LINES: &[&str] = &["jsonl", "ndjson"];
 
 #[derive(Clone)]
 pub(super) struct RecordFile {
     pub(super) topic: String,
     pub(super) path: PathBuf,
+    pub(super) options: Options,
     /// Whether `create.topics` has the topic, without a `retention.ms`.
     pub(super) is_listed_without_retention: bool,
 }
@@ -24,7 +26,10 @@ impl RecordFile {
     /// The files that `initial.records` stands for. A folder that is among `schemas` may hold both kinds of files.
     pub(super) fn list(config: &StaticConfig, schemas: &[PathBuf]) -> Result<Vec<Self>> {
         let mut files = Vec::<Self>::new();
-        for entry in config.initial_records() {
+        for mut entry in config.initial_records() {
+            let given = entry.path.display().to_string();
+            let (path, options) = Options::split_off(&given).with_context(|| given.clone())?;
+            entry.path = path.into();
             let paths = paths_of(&entry, schemas.contains(&entry.path));
             for path in paths.with_context(|| entry.path.display().to_string())? {
                 let stem = path.file_stem().unwrap_or_default().to_string_lossy();
@@ -47,6 +52,7 @@ impl RecordFile {
                 files.push(Self {
                     topic,
                     path,
+                    options: options.clone(),
                     is_listed_without_retention,
                 });
             }
@@ -75,15 +81,23 @@ fn paths_of(entry: &InitialRecords, has_schemas: bool) -> Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     for found in fs::read_dir(&entry.path)? {
         let found = found?;
-        if found.file_name().as_encoded_bytes().starts_with(b".") {
-            continue;
+        if !found.file_name().as_encoded_bytes().starts_with(b".") {
+            paths.push(found.path());
         }
-        let path = found.path();
-        if has_records(&path) {
-            paths.push(path);
-        } else if !has_schemas {
+    }
+    paths.sort();
+    // Beside schemas or JSON lines, a `.json` file is probably something else.
+    let has_lines = paths.iter().any(|path| has_extension(path, LINES));
+    let extensions = if has_schemas || has_lines {
+        LINES
+    } else {
+        &["json"]
+    };
+    let usual = extensions[0];
+    for path in paths.extract_if(.., |path| !has_extension(path, extensions)) {
+        if !has_schemas {
             tracing::warn!(
-                "{INITIAL_RECORDS}: skipping {}, which is not named TOPIC.jsonl",
+                "{INITIAL_RECORDS}: skipping {}, which is not named TOPIC.{usual}",
                 path.display()
             );
         }
@@ -92,13 +106,14 @@ fn paths_of(entry: &InitialRecords, has_schemas: bool) -> Result<Vec<PathBuf>> {
         !paths.is_empty(),
         "the folder has no file named TOPIC.jsonl"
     );
-    paths.sort();
     Ok(paths)
 }
 
-fn has_records(path: &Path) -> bool {
-    let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
-    extension == "jsonl" || extension == "ndjson"
+fn has_extension(path: &Path, extensions: &[&str]) -> bool {
+    let own = path.extension().unwrap_or_default();
+    extensions
+        .iter()
+        .any(|extension| own.eq_ignore_ascii_case(extension))
 }
 
 /// What a pass over all lines has found.

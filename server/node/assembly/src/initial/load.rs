@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use futures_util::future::try_join_all;
 use highwater_broker::broker::{Broker, NotCreated, OwnClient, create_topics};
 use highwater_client::requests::{alter_configs, altered_resource};
-use highwater_config::InitialTopic;
+use highwater_config::{INITIAL_RECORDS, InitialTopic};
 use highwater_host::task::spawn_blocking;
 use highwater_host::{clock, fs};
 use highwater_json_lines::{self as json_lines, Entry, Schemas, Target};
@@ -128,6 +128,7 @@ impl<'a> Loader<'a> {
     }
 
     pub(super) async fn load(&self, file: &RecordFile, summary: Summary) -> Result<()> {
+        let had_retention = has_own_retention(&self.broker.image(), &file.topic);
         let topic = self.create(file, summary.partitions).await?;
         if file.is_listed_without_retention
             && let Err(error) = self.keep_for_ever(&file.topic).await
@@ -135,6 +136,9 @@ impl<'a> Loader<'a> {
             // The broker's principal may lack AlterConfigs, which creating and filling the topic do not need.
             let name = &file.topic;
             tracing::warn!("cannot set {RETENTION}={FOR_EVER} for the topic {name}: {error:#}");
+        }
+        if !had_retention && has_own_retention(&self.broker.image(), &file.topic) {
+            self.warn_of_overridden_retention(&file.topic);
         }
 
         let marker = self.marker(&topic)?;
@@ -171,11 +175,15 @@ impl<'a> Loader<'a> {
     }
 
     async fn copy(&self, file: &RecordFile, topic: &TopicImage, has_changed: bool) -> Result<()> {
-        let ((target, config), path) = (self.target(file)?, file.path.clone());
+        let ((mut target, config), path) = (self.target(file)?, file.path.clone());
+        // The drill passes on the lines that have the setting's name.
+        let source = format!("{INITIAL_RECORDS}: {}", path.display());
+        let prefix = source.clone();
+        target.inform = Some(Arc::new(move |notice| tracing::info!("{prefix}: {notice}")));
         let open = move || {
             let input = fs::open(&path)?;
             anyhow::Ok(json_lines::read(input, target, move |warning| {
-                tracing::warn!("{}: {warning}", path.display())
+                tracing::warn!("{source}: {warning}")
             }))
         };
         let mut entries: Entries = Box::new(spawn_blocking(open).await??);
@@ -239,13 +247,27 @@ impl<'a> Loader<'a> {
         }
     }
 
+    /// Warns if the user has set a retention for the broker, which the load has turned off for this topic.
+    fn warn_of_overridden_retention(&self, name: &str) {
+        let config = self.broker.config.current();
+        if let Some(millis) = config
+            .topic_defaults
+            .get(RETENTION)
+            .filter(|millis| *millis != FOR_EVER)
+        {
+            tracing::warn!(
+                "{INITIAL_RECORDS}: the topic {name} gets {RETENTION}={FOR_EVER} to keep its file's records, so the \
+                 broker's retention of {millis} ms does not apply to it. To keep that retention, create it with \
+                 --topic {name}:{RETENTION}={millis}, or now run `highwater configs --bootstrap-server HOST:PORT \
+                 --alter --topic {name} --delete-config {RETENTION}`"
+            );
+        }
+    }
+
     /// Turns off the retention by time, unless the topic has its own. A topic of `create.topics` is created before the
     /// load, possibly by a broker that does not know of the file.
     async fn keep_for_ever(&self, name: &str) -> Result<()> {
-        let is_set = |image: &ClusterImage| {
-            let own = image.topic_configs(name);
-            own.is_some_and(|it| it.contains_key(RETENTION))
-        };
+        let is_set = |image: &ClusterImage| has_own_retention(image, name);
         if is_set(&self.broker.image()) {
             return Ok(());
         }
@@ -292,6 +314,7 @@ impl<'a> Loader<'a> {
         );
         let has_schemas = self.has_initial_schemas;
         target.loader = json_lines::Loader::Startup { has_schemas };
+        target.options = file.options.clone();
         target.configure(
             built_in.chain(defaults).chain(own.iter().copied()),
             clock::now_ms(),
@@ -320,6 +343,11 @@ impl<'a> Loader<'a> {
         let dir = config.log_dirs.first().context("log.dirs is empty")?;
         Ok(dir.join(format!(".initial-records-{}", topic.id)))
     }
+}
+
+fn has_own_retention(image: &ClusterImage, topic: &str) -> bool {
+    let own = image.topic_configs(topic);
+    own.is_some_and(|configs| configs.contains_key(RETENTION))
 }
 
 type Entries = Box<dyn Iterator<Item = Result<Entry>> + Send>;

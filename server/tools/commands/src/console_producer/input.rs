@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use anyhow::{Result, anyhow};
 use highwater_cluster_client::producer::Record;
+use highwater_json_lines::Contents;
 use highwater_json_lines::input::{Format, Pieces};
 use tokio::sync::mpsc;
 
@@ -20,6 +21,8 @@ pub(super) struct Input {
     pub(super) name: String,
     pub(super) source: Box<dyn Read + Send>,
     pub(super) format: Format,
+    pub(super) contents: Option<Contents>,
+    pub(super) max_record_bytes: usize,
 }
 
 /// An error is the last item.
@@ -32,7 +35,9 @@ impl Input {
         mut add_records: impl FnMut(u64, &[u8], &mut Vec<Record>) -> Result<()> + Send + 'static,
     ) -> Result<Chunks> {
         let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
-        let mut lines = Pieces::new(self.source, self.format, Arc::new(warn));
+        let mut lines = Pieces::new(self.source, self.format, Arc::new(warn))
+            .with_contents(self.contents)
+            .with_records_up_to(self.max_record_bytes);
         // Returns whether more may follow.
         let mut fill = move |chunk: &mut Vec<Record>| -> Result<bool> {
             let unreadable = |error| anyhow!("Cannot read {}: {error}.", self.name);

@@ -34,6 +34,8 @@ pub(super) async fn run(arguments: ConsoleProducerArguments, out: &mut dyn Write
         name: "standard input".to_owned(),
         source: Box::new(io::stdin()),
         format: Format::RawLines,
+        contents: None,
+        max_record_bytes: work.config.max_request_size,
     };
     let chunks = input.read(move |_, line, records| {
         let entry = reader.record(strip_end(line)).map_err(Error::msg)?;

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Read, Write};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use anyhow::{Error, Result, anyhow, bail};
 use bytes::Bytes;
@@ -10,7 +11,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use highwater_cluster_client::producer::Record;
 use highwater_json_lines::input::Format;
-use highwater_json_lines::{Entry, Part, Reader, Target, is_export};
+use highwater_json_lines::{Contents, Entry, Part, Reader, Target, is_export};
 use serde::de::IgnoredAny;
 
 use super::encoding::{SchemaOptions, encode};
@@ -45,9 +46,17 @@ pub(crate) struct ProduceArguments {
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
 
-    /// Read what `consume --json`, kcat, rpk or a Kafka console has saved; your own records need only a value: {"key":"a","value":{"total":5}}
+    /// Read JSON objects: your own values, records such as {"key":"a","value":{"total":5}}, or what `consume --json`, kcat, rpk or a Kafka console has saved
     #[arg(short, long, short_alias = 'J', conflicts_with_all = READER, conflicts_with_all = ["key", "key_separator", "raw", "whole"])]
     json: bool,
+
+    /// With --json: whether the objects are saved records, or values to write whole [default: the first object decides]
+    #[arg(long = "as", value_name = "records|values", requires = "json")]
+    contents: Option<Contents>,
+
+    /// With --json: write each object whole, with this field as its key, such as id or customer.id
+    #[arg(long, value_name = "NAME", requires = "json", value_parser = NonEmptyStringValueParser::new())]
+    key_field: Option<String>,
 
     /// With --json: ignore this field, so that records are placed by key, or get the current time
     #[arg(long, value_name = "FIELD", requires = "json", value_delimiter = ',')]
@@ -75,12 +84,32 @@ enum Ignored {
     Timestamp,
 }
 
+impl ProduceArguments {
+    /// What the options say that the objects are.
+    fn contents(&self) -> Result<Option<Contents>> {
+        let has_values = self.contents == Some(Contents::Values) || self.key_field.is_some();
+        let has_records = self.contents == Some(Contents::Records)
+            || !self.ignore.is_empty()
+            || !self.base64.is_empty();
+        Ok(match (has_values, has_records) {
+            (true, true) => bail!(
+                "--as values and --key-field write each object whole, but --as records, --ignore and --base64 are for \
+                 saved records."
+            ),
+            (true, false) => Some(Contents::Values),
+            (false, true) => Some(Contents::Records),
+            (false, false) => None,
+        })
+    }
+}
+
 pub(crate) async fn run(
     console: ConsoleProducerArguments,
     arguments: ProduceArguments,
     out: &mut dyn Write,
 ) -> Result<()> {
     let properties = console.reader_properties()?;
+    let contents = arguments.contents()?;
     let has_json_key = arguments.schemas.key_schema.is_some();
     let has_key = arguments.json || arguments.key.is_some() || arguments.key_separator.is_some();
     if has_json_key && !has_key && !properties.flag("parse.key", false) {
@@ -106,7 +135,7 @@ pub(crate) async fn run(
         (.., true) => Format::RawLines,
         _ => Format::Text,
     };
-    let input = open(arguments.file, format, &mut work)?;
+    let input = open(arguments.file, format, contents, &mut work)?;
     work.check_connection().await?;
     let choices = arguments.schemas.choices();
     let mut target = work.target(!choices.is_empty()).await?;
@@ -117,6 +146,9 @@ pub(crate) async fn run(
         target.ignores_partitions =
             arguments.partition.is_some() || arguments.ignore.contains(&Ignored::Partition);
         target.ignores_timestamps = arguments.ignore.contains(&Ignored::Timestamp);
+        target.options.contents = contents;
+        target.options.key_field = arguments.key_field;
+        target.inform = Some(Arc::new(warn));
         Box::pin(work.begin_loading(&mut target)).await?;
         let mut reader = Reader::new(target);
         reader.is_base64 =
@@ -158,7 +190,12 @@ pub(crate) async fn run(
 }
 
 /// Also decides whether `work` prompts, or shows its progress.
-fn open(path: Option<PathBuf>, format: Format, work: &mut Work) -> Result<Input> {
+fn open(
+    path: Option<PathBuf>,
+    format: Format,
+    contents: Option<Contents>,
+    work: &mut Work,
+) -> Result<Input> {
     let name = (path.as_ref()).map_or("standard input".to_owned(), |it| it.display().to_string());
     let unreadable = |error| anyhow!("Cannot read {name}: {error}.");
     let file = path.map(File::open).transpose().map_err(unreadable)?;
@@ -175,6 +212,8 @@ fn open(path: Option<PathBuf>, format: Format, work: &mut Work) -> Result<Input>
         name,
         source,
         format,
+        contents,
+        max_record_bytes: work.config.max_request_size,
     })
 }
 
@@ -279,7 +318,7 @@ fn hint(number: u64, line: &[u8]) -> Option<&'static str> {
     } else if (number == 1 || matches!(line, b"{" | b"[" | b"[{")) && is_unfinished() {
         Some(
             "begins JSON that goes on in the next line, but each line is a record of its own. To send the input as \
-             one record, add --whole. For saved records, add --json; for several values, use `jq -c`.",
+             one record, add --whole. For a record of each object, add --json.",
         )
     } else {
         None

@@ -13,6 +13,7 @@ pub const SHORT_FORMS: &[ShortForm] = &[
             "echo 'alice:42' | highwater produce orders -K : -H source=shop",
             "highwater produce images --key logo --whole --file logo.png",
             "highwater produce orders --schema orders-value --file orders.jsonl",
+            "highwater produce orders --json --key-field id --file orders.json",
             "highwater produce orders --json --file saved.jsonl",
         ],
     ),

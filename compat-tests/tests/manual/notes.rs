@@ -163,7 +163,7 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/start.md", "highwater playground", With(NO_BROWSER)),
     ("docs/start.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
-    ("docs/files.md", "echo '{", After("highwater")),
+    ("docs/files.md", "echo '{\"id", After("highwater")),
     ("docs/files.md", "echo '{", With(DEFAULT_BROKER)),
     ("docs/files.md", "highwater consume ", With(DEFAULT_BROKER)),
     ("docs/files.md", "highwater topics ", With(DEFAULT_BROKER)),

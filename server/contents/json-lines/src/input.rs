@@ -17,7 +17,7 @@ const MAX_JSON_BYTES: usize = 256 << 20;
 /// How many times a piece must fit into the memory, because it is copied on its way to a batch.
 const COPIES: usize = 8;
 /// The same where the user has asked for large records. It suffices for text and for our own lines.
-const FEWEST_COPIES: usize = 3;
+const FEWEST_COPIES: usize = 4;
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// The characters of Windows-1252's bytes 0x80 to 0x9f. For the others it agrees with Unicode.
@@ -349,7 +349,7 @@ mod tests {
                     let input = Box::new(io::repeat(b'a').take(length));
                     let mut input = Pieces::new(input, format, Arc::new(|_| {}))
                         .with_records_up_to(max_record_bytes);
-                    input.memory = 9 << 20;
+                    input.memory = 12 << 20;
                     while input.read()?.is_some() {}
                     Ok(())
                 };

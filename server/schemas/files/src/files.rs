@@ -81,6 +81,26 @@ impl SchemaFiles {
     /// # Errors
     /// For the first file that is missing or invalid, or whose subject is taken.
     pub fn read(paths: &[PathBuf], include: &[PathBuf], subject: Option<&str>) -> Result<Self> {
+        Self::read_without(None, paths, include, subject).or_else(|error| {
+            // Beside other schemas, `.avro` files are often Datagen's variants of one type, or samples.
+            let Ok(mut rest) = Self::read_without(Some(Extension::Avro), paths, include, subject)
+            else {
+                return Err(error);
+            };
+            rest.warnings.push(format!(
+                "Skipped the .avro files that are neither named nor referred to: {error}"
+            ));
+            Ok(rest)
+        })
+    }
+
+    /// As [`read`](Self::read), but a folder does not stand for its files with the `ignored` extension.
+    fn read_without(
+        ignored: Option<Extension>,
+        paths: &[PathBuf],
+        include: &[PathBuf],
+        subject: Option<&str>,
+    ) -> Result<Self> {
         let (mut roots, mut given) = (include.to_vec(), Vec::new());
         let mut read = Self::default();
         for folder in include {
@@ -90,7 +110,7 @@ impl SchemaFiles {
         }
         for entry in paths {
             let (bound, path) = binding(entry);
-            let (folder, files) = files_of(path, &mut read.warnings)?;
+            let (folder, files) = files_of(path, ignored, &mut read.warnings)?;
             if bound.is_some() && subject.is_some() {
                 return Err(Cause::BoundTwice.at(path));
             } else if bound.is_some() && folder == path {
@@ -209,12 +229,14 @@ fn binding(entry: &Path) -> (Option<String>, &Path) {
 /// The folder of an argument, and the files that it stands for. Examples and `package.json` often lie beside schemas.
 fn files_of<'a>(
     path: &'a Path,
+    ignored: Option<Extension>,
     warnings: &mut Vec<String>,
 ) -> Result<(&'a Path, Vec<(PathBuf, Format)>)> {
     let is_folder = path.metadata().map_err(at(path))?.is_dir();
     let found = if is_folder {
         let mut found = disk::list(path).into_iter().collect::<Result<Vec<_>>>()?;
         found.retain(|file| !Names::is_built_in(&below(path, file)));
+        found.retain(|file| Extension::of(file) != ignored);
         without_copies(found, warnings)?
     } else if path.is_file() {
         vec![path.to_owned()]

@@ -72,3 +72,23 @@ fn a_folder_has_avro_under_each_extension_beside_data_and_copies() {
         assert_eq!(subjects, ["A", "B", "C", "t-value"]);
     }
 }
+
+#[test]
+fn unusable_avro_files_fail_a_folder_only_if_it_has_no_other_schema() {
+    let (order, user) = (record("Order", &[]), record("User", &[]));
+    for unusable in [
+        &*record("User", &["int"]),
+        &record("Click", &["Absent"]),
+        r#"{"type": "record", "fields": ["#,
+    ] {
+        let files = [
+            ("order.avsc", &*order),
+            ("a.avro", &*user),
+            ("b.avro", unusable),
+        ];
+        let rest = read("", &files).unwrap();
+        assert_eq!(register(&InMemory::default(), &rest), ["Order"]);
+        assert!(rest.warnings.concat().contains("b.avro"), "{unusable}");
+        assert!(read("", &files[1..]).is_err(), "{unusable}");
+    }
+}

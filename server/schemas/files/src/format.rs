@@ -50,8 +50,7 @@ pub(crate) fn detect(text: &str, presumed: Option<Format>) -> Option<Format> {
     let defines_types =
         |format| Names::of(format, text).is_ok_and(|names| !names.defined.is_empty());
     let json: Value = serde_json::from_str(text).unwrap_or_default();
-    let is_record = json["type"] == "record" && json["fields"].is_array();
-    if is_record || defines_types(Format::Avro) {
+    if is_record(&json) || defines_types(Format::Avro) {
         Some(Format::Avro)
     } else if json["type"] == "object" {
         Some(Format::Json)
@@ -65,6 +64,15 @@ pub(crate) fn detect(text: &str, presumed: Option<Format>) -> Option<Format> {
     } else {
         presumed
     }
+}
+
+/// Whether `json` is meant as the schema of an Avro record, even as a malformed one. Data can have these keys too.
+fn is_record(json: &Value) -> bool {
+    let has_type = |field: &Value| field.get("type").is_some();
+    json["type"] == "record"
+        && json["fields"]
+            .as_array()
+            .is_some_and(|fields| json["name"].is_string() || fields.iter().all(has_type))
 }
 
 /// Whether `text` is an Avro schema such as `"long"` or `["shop.Paid", "shop.Sent"]`, which could also be data.

@@ -65,6 +65,7 @@ fn a_folder_has_avro_under_each_extension_beside_data_and_copies() {
         ("c.avsc", &record("C", &[])),
         ("copy.avro", &record("C", &[])),
         ("data.avro", DATA_FILE),
+        ("row.json", r#"{"type": "record", "fields": ["a"]}"#),
         ("trade.json", r#"{"type": "long", "shares": 3}"#),
     ];
     for given in ["", "t-value.json"] {

@@ -64,6 +64,21 @@ fn a_change_follows_a_redirect_to_https_with_its_method_and_body() {
 }
 
 #[test]
+fn the_keystore_is_opened_only_for_the_named_server() {
+    let (_reserved, registry) = reserve_port();
+    let broker = Broker::start(&format!(
+        "--tls --override schema.registry.listeners=https://{registry}"
+    ));
+    let named = gateway(move |target, _| redirect(307, &format!("https://{registry}{target}")));
+    let list = "schemas list -F data/client.properties -X ssl.keystore.location=absent";
+    broker.assert_fails(
+        &format!("{list} -r https://{registry}"),
+        "cannot read absent",
+    );
+    assert_eq!(broker.run(&format!("{list} -r {named}")), "");
+}
+
+#[test]
 fn a_login_follows_a_redirect_only_on_the_same_server() {
     let echo = |head: &str| success(&serde_json::json!([head]).to_string());
     let other = gateway(move |_, head| echo(head));

@@ -126,18 +126,23 @@ fn changes_that_a_frozen_controller_never_read_go_to_its_successor() {
 
 #[test]
 fn a_change_that_a_killed_controller_never_read_outlasts_a_slow_election() {
-    let options = options().set("controller.quorum.fetch.timeout.ms", 16_000);
-    for_highwater_cluster(&options, |cluster| {
+    for_highwater_cluster(&options(), |cluster| {
         let active = settled_controller(cluster, "before");
         let mut connection = cluster.connect(1).unwrap();
         // The connection to the controller has just been used, so the next change is sent without a probe.
         let first = connection.call(7, &create_topic_request("first", 1, 1));
         assert_eq!(first.unwrap().topics[0].error_code, code::NONE);
         cluster.pause(active).unwrap();
+        // Without this voter, the third has no majority.
+        let voter = CONTROLLERS.into_iter().find(|id| *id != active).unwrap();
+        cluster.pause(voter).unwrap();
         let request = create_topic_request("new", 1, 1);
         connection.send(7, &request).unwrap();
         std::thread::sleep(Duration::from_millis(500));
         cluster.kill(active).unwrap();
+        // Longer than the broker waits for a change's fate while a controller is there.
+        std::thread::sleep(Duration::from_secs(7));
+        cluster.resume(voter).unwrap();
         let created = connection.receive::<CreateTopicsRequest>(7).unwrap();
         assert_eq!(created.topics[0].error_code, code::NONE, "{created:?}");
     });

@@ -60,17 +60,17 @@ pub trait Schemas: Send {
     /// Fails if there is no such schema.
     fn check(&mut self, choice: &Choice) -> Result<()>;
 
-    fn encode(&mut self, choice: &Choice, json: &str) -> Result<Encoded> {
-        Ok(self.encode_from(Origin::Own, choice, json)?.0)
-    }
+    fn encode(&mut self, choice: &Choice, json: &str) -> Result<Encoded>;
 
-    /// Also says how a string was read that `origin` may have meant otherwise.
+    /// Also says how a string was read that its origin may have meant otherwise. By default, all origins spell alike.
     fn encode_from(
         &mut self,
-        origin: Origin,
+        _origin: Origin,
         choice: &Choice,
         json: &str,
-    ) -> Result<(Encoded, Option<String>)>;
+    ) -> Result<(Encoded, Option<String>)> {
+        Ok((self.encode(choice, json)?, None))
+    }
 
     /// The JSON of a key or value, or `None` if neither it nor its header names a schema.
     fn decode(&mut self, data: &[u8], header: Option<&[u8]>) -> Option<Result<String>>;

@@ -85,6 +85,10 @@ impl Schemas for Registered {
         self.encoder(choice).map(drop)
     }
 
+    fn encode(&mut self, choice: &Choice, json: &str) -> Result<Encoded> {
+        Ok(self.encode_from(Origin::Own, choice, json)?.0)
+    }
+
     fn encode_from(
         &mut self,
         origin: Origin,

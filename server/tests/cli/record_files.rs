@@ -97,12 +97,14 @@ fn own_objects_and_what_rpk_has_decoded_get_the_topics_schemas() {
     let of_rpk = r#"{"topic":"x","key":"\"a\"","value":"{\"id\":\"a\"}","headers":[{"key":"h","value":"1"}],
         "timestamp":-1,"partition":0,"offset":0}"#;
     let saved_text = r#"{"topic":"x","partition":0,"offset":0,"timestamp":-1,"key":"a","headers":[],"value":"{\"id\":\"a\"}"}"#;
+    let without_headers = saved_text.replace(r#""headers":[],"#, "");
     let encoded = "\0\0\0\0\x03\x02a\0\0\0\0\x02\x02a";
     for (options, line, expected) in [
         ("-j --key-field id", r#"{"id":"a"}"#, encoded),
         ("-j", of_rpk, encoded),
         ("-j --schema t-value", of_rpk, encoded),
         ("-j", saved_text, r#"a{"id":"a"}"#),
+        ("-j", without_headers.as_str(), r#"a{"id":"a"}"#),
         (
             "-j --schema t-value --key-schema t-key",
             saved_text,
@@ -147,9 +149,13 @@ fn the_tool_decides_how_decimals_and_bytes_are_spelt() {
     let rpk = r#"{"topic":"x","value":TEXT,"timestamp":-1,"partition":0,"offset":0}"#;
     let proxy = r#"{"topic":"x","value":JSON,"partition":0,"offset":0}"#;
     let console = r#"{"partitionID":0,"offset":0,"value":{"payload":JSON,"encoding":"avro"}}"#;
+    let without_time = r#"{"topic":"x","partition":0,"offset":0,"value":JSON}"#;
+    let reordered = r#"{"topic":"x","value":JSON,"timestamp":-1,"partition":0,"offset":0}"#;
     for (shape, printed, amount, is_guess) in [
         (r#"{"value":JSON}"#, json!("2"), 2.0, false),
         ("JSON", json!("2"), 2.0, false),
+        (without_time, json!("20"), 20.0, false),
+        (reordered, json!("20"), 20.0, false),
         (&kcat.replace("JSON", "TEXT"), json!("2"), 2.0, false),
         (kcat, json!({"bytes": "2"}), 0.5, false),
         (kcat, json!("ÿ"), -0.01, false),

@@ -45,8 +45,8 @@ pub(super) struct Line<'a> {
     pub(super) partition: Option<u32>,
     /// As JSON.
     pub(super) offset: Option<&'a str>,
+    /// rpk and the REST proxy print this order, and Highwater the other.
     pub(super) has_value_before_offset: bool,
-    pub(super) has_headers: bool,
     pub(super) timestamp: Option<i64>,
     pub(super) headers: Vec<(Bytes, Option<Bytes>)>,
     pub(super) key: Field<'a>,
@@ -105,13 +105,14 @@ impl<'a> Line<'a> {
         self.offset.is_some() && self.timestamp.is_none()
     }
 
-    /// rpk has our fields in another order, and leaves out the headers if there are none.
+    /// rpk has our fields in another order, and its value is always a string.
     pub(super) fn is_of_rpk(&self) -> bool {
         let has_position =
             self.topic.is_some() && self.partition.is_some() && self.offset.is_some();
         has_position
             && self.timestamp.is_some()
-            && (self.has_value_before_offset || !self.has_headers)
+            && self.has_value_before_offset
+            && matches!(self.value.content, Some(Content::Json(json)) if json.starts_with('"'))
     }
 }
 
@@ -169,10 +170,7 @@ impl<'a> Visitor<'a> for Members {
                     let millis = json.map(|json| timestamp(json.get())).transpose();
                     line.timestamp = millis.map_err(Error::custom)?;
                 }
-                b"headers" => {
-                    Headers(line.headers) = map.next_value()?;
-                    line.has_headers = true;
-                }
+                b"headers" => Headers(line.headers) = map.next_value()?,
                 [b'k', b'e', b'y', suffix @ ..] => line.key.take(&name, suffix, &mut map)?,
                 [b'v', b'a', b'l', b'u', b'e', suffix @ ..] => {
                     line.value.take(&name, suffix, &mut map)?

@@ -153,7 +153,7 @@ impl Reader {
             Ok(mut line) => {
                 self.apply_base64(number, &mut line)?;
                 let is_of_rpk = line.is_of_rpk();
-                let is_export = is_of_rpk || line.is_of_proxy();
+                let is_export = is_of_rpk || (line.is_of_proxy() && line.has_value_before_offset);
                 for field in [&mut line.key, &mut line.value] {
                     if is_export && field.schema.is_none() {
                         field.origin = Origin::PossiblyDecoded;

@@ -143,7 +143,9 @@ fn the_tool_decides_how_decimals_and_bytes_are_spelt() {
             "{line}"
         );
     };
-    let kcat = r#"{"topic":"x","partition":0,"offset":0,"payload":JSON}"#;
+    let kcat = r#"{"topic":"x","partition":0,"offset":0,"value_schema_id":9,"payload":JSON}"#;
+    let kcat_without_id = r#"{"topic":"x","partition":0,"offset":0,"payload":JSON}"#;
+    let kafka_ui = r#"{"Value":TEXT,"Offset":0,"Partition":0}"#;
     let kaf = r#"{"partition":0,"offset":0,"timestamp":-1,"payload":JSON}"#;
     let kafkactl = r#"{"Partition":0,"Offset":0,"valueSchemaId":9,"Value":TEXT}"#;
     let rpk = r#"{"topic":"x","value":TEXT,"timestamp":-1,"partition":0,"offset":0}"#;
@@ -156,10 +158,20 @@ fn the_tool_decides_how_decimals_and_bytes_are_spelt() {
         ("JSON", json!("2"), 2.0, false),
         (without_time, json!("20"), 20.0, false),
         (reordered, json!("20"), 20.0, false),
-        (&kcat.replace("JSON", "TEXT"), json!("2"), 2.0, false),
+        (
+            &kcat_without_id.replace("JSON", "TEXT"),
+            json!("2"),
+            2.0,
+            false,
+        ),
         (kcat, json!({"bytes": "2"}), 0.5, false),
         (kcat, json!("ÿ"), -0.01, false),
         (kcat, json!(7), 7.0, false),
+        (kcat_without_id, json!("2"), 0.5, true),
+        (kcat_without_id, json!("0.50"), 0.5, true),
+        (kafka_ui, json!("20"), 20.0, true),
+        (kafka_ui, json!("\u{7}Ï"), 19.99, false),
+        (r#"{"records":[{"value":JSON}]}"#, json!("20"), 20.0, true),
         (kafkactl, json!("09"), 123.45, false),
         (kafkactl, json!("19.99"), 19.99, false),
         (kaf, json!({"bytes.decimal": "\u{7}Ï"}), 19.99, false),

@@ -30,6 +30,8 @@ pub enum Origin {
     Decoded,
     /// Such a tool, if it does not say so.
     PossiblyDecoded,
+    /// A source that has a decimal's digits more often than its bytes.
+    ProbablyOwn,
     /// Its spelling depends on its release, which the export does not name.
     RedpandaConsole,
     Akhq,

@@ -99,6 +99,7 @@ impl Schemas for Registered {
             Origin::Own => Spelling::Own,
             Origin::Decoded => Spelling::Avro,
             Origin::PossiblyDecoded => Spelling::AvroOrPlain,
+            Origin::ProbablyOwn => Spelling::PlainOrAvro,
             Origin::RedpandaConsole => Spelling::AvroOrGo,
             Origin::Akhq => Spelling::Base64,
         };

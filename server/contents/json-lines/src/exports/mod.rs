@@ -61,10 +61,14 @@ fn origin_of(tool: Tool, record: &Object<'_>, part: Part, data: &Data) -> Origin
         Tool::RedpandaConsole if matches!(data, Data::Decoded(_)) => Origin::RedpandaConsole,
         Tool::Akhq if has_id => Origin::Akhq,
         _ if has_id => Origin::Decoded,
-        // What kcat has not decoded is a string.
+        // What kcat has not decoded is a string, unless the user has parsed that with jq.
         Tool::Kcat if record.get(names).is_some_and(|json| !json.starts_with('"')) => {
-            Origin::Decoded
+            Origin::PossiblyDecoded
         }
+        // Kafka UI begins with the value. Only its early releases print a decimal as bytes.
+        Tool::Kafkactl if record.names().next() == Some("Value") => Origin::ProbablyOwn,
+        // A request that names no schema has plain JSON.
+        Tool::RestProxy => Origin::ProbablyOwn,
         Tool::Kcat | Tool::Akhq | Tool::RedpandaConsole | Tool::Lambda => Origin::Own,
         _ => Origin::PossiblyDecoded,
     }

@@ -20,6 +20,8 @@ pub enum Spelling {
     Avro,
     /// Avro's JSON encoding, or JSON that has never had a schema.
     AvroOrPlain,
+    /// The same, but a decimal that reads as a number is that number.
+    PlainOrAvro,
     /// Avro's JSON encoding, or Go's, in which a decimal is an integer or a fraction, and bytes are in Base64.
     AvroOrGo,
     /// Bytes are in Base64, and a decimal has its digits.
@@ -42,7 +44,7 @@ impl Spelling {
             .filter(|text| has_bytes && !text.is_empty())?;
         let (text, guess) = match (self, node.logical) {
             (
-                Self::Avro | Self::AvroOrPlain | Self::AvroOrGo,
+                Self::Avro | Self::AvroOrPlain | Self::PlainOrAvro | Self::AvroOrGo,
                 Some(Logical::Decimal { precision, scale }),
             ) => {
                 let (digits, is_guess) =
@@ -74,7 +76,7 @@ impl Spelling {
         let has_point = is_number && text.trim_matches('.').contains('.');
         let printed = match self {
             Self::AvroOrPlain if has_point => Some(text.to_owned()),
-            Self::AvroOrGo if is_number => Some(text.to_owned()),
+            Self::PlainOrAvro | Self::AvroOrGo if is_number => Some(text.to_owned()),
             Self::AvroOrGo => of_fraction(text, scale),
             _ => None,
         };

@@ -185,6 +185,11 @@ fn the_tool_decides_how_decimals_and_bytes_are_spelt() {
     ] {
         check(shape, printed, json!(amount), is_guess);
     }
+    let lines = [r#"{"id":"0.50"}"#, r#"{"id":"20"}"#].map(|value| kaf.replace("JSON", value));
+    let output = broker.try_with("produce t -j", lines.concat().as_bytes());
+    for expected in ["is read as 128.48", "remove the quotes"] {
+        assert!(stderr(&output).contains(expected), "{output:?}");
+    }
     register_value(
         &broker,
         3,

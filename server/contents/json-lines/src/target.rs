@@ -75,6 +75,8 @@ pub(super) enum Warning {
     FirstMessage(Part),
     LogicalType(Part),
     Guess(Part),
+    /// A guess that gives another record than the same JSON in our own spelling.
+    ChangingGuess(Part),
 }
 
 impl Target {
@@ -297,11 +299,20 @@ impl Target {
         let (encoded, guess) = (schemas.encode_from(origin, choice, json))
             .map_err(|cause| anyhow!("the {name} does not fit the schema: {cause}"))?;
         if let Some(guess) = guess {
-            self.warn(Warning::Guess(part), entry.line, |_| {
-                format!(
-                    "in the {name}, {guess}, but the export does not show whether that was meant. For an exact copy, \
-                     save the records with `consume --json`."
+            let own = schemas.encode(choice, json);
+            let (kind, advice) = if own.is_ok_and(|own| own.data != encoded.data) {
+                (
+                    Warning::ChangingGuess(part),
+                    "A number in quotes can be read as a decimal's bytes; if the number is meant, remove the quotes",
                 )
+            } else {
+                (
+                    Warning::Guess(part),
+                    "For an exact copy, save the records with `consume --json`",
+                )
+            };
+            self.warn(kind, entry.line, |_| {
+                format!("in the {name}, {guess}, but the export does not show whether that was meant. {advice}.")
             });
         }
         if let Some(misfit) = encoded.misfit {

@@ -16,7 +16,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 const MAX_JSON_BYTES: usize = 256 << 20;
 /// How many times a piece must fit into the memory, because it is copied on its way to a batch.
 const COPIES: usize = 8;
-/// The same where the user has asked for large records. It suffices for text and for our own lines.
+/// The same for a line of text, and where the user has asked for large records.
 const FEWEST_COPIES: usize = 4;
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
@@ -100,9 +100,12 @@ impl Pieces {
 
     fn max_piece_bytes(&self) -> usize {
         let with_escapes = self.max_record_bytes.saturating_mul(2);
-        let most = with_escapes.clamp(self.memory / COPIES, self.memory / FEWEST_COPIES);
+        let most = self.memory / FEWEST_COPIES;
         match self.format {
-            Format::Json => most.min(MAX_JSON_BYTES),
+            Format::Json => with_escapes
+                .clamp(self.memory / COPIES, most)
+                .min(MAX_JSON_BYTES),
+            // The producer reports a line that is too large for a record, and goes on with the next.
             _ => most,
         }
     }
@@ -345,6 +348,7 @@ mod tests {
     fn a_piece_is_limited_by_the_memory_and_by_the_size_of_records() {
         for format in [Format::Json, Format::Text, Format::RawLines] {
             for (max_record_bytes, mebibytes) in [(0, 1), (1 << 20, 2), (usize::MAX, 3)] {
+                let mebibytes = if format == Format::Json { mebibytes } else { 3 };
                 let read = |length: u64| -> io::Result<()> {
                     let input = Box::new(io::repeat(b'a').take(length));
                     let mut input = Pieces::new(input, format, Arc::new(|_| {}))

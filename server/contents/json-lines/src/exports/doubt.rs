@@ -48,7 +48,7 @@ impl Doubt {
             }
             Self::FallingOffsets => "the offsets of a partition fall, as in an export with the newest record first. \
                 Records are written in the file's order, so a key can end with an old value. To keep their original \
-                order, load the output of `jq -s 'flatten | sort_by(.offset // .Offset)' FILE` instead."
+                order, load the output of `jq -s 'flatten | sort_by(.offset // .Offset | tonumber)' FILE` instead."
                 .to_owned(),
             Self::NoValue(tool) => format!(
                 "the record has no value, and is written as a tombstone, which deletes its key from a compacted \

@@ -47,9 +47,11 @@ impl<'a> CurrentLeaders<'a> {
         topic_id: Uuid,
         partition: i32,
     ) -> Option<CurrentLeader> {
+        // The error comes from the replicas' image, which is ahead of the published one during a change. A hint from the
+        // latter would name the former leader, and librdkafka would believe it and not ask for metadata.
         let image = self
             .image
-            .get_or_insert_with(|| self.part.controller.image());
+            .get_or_insert_with(|| Arc::clone(&self.part.replicas.image()));
         let topic: &TopicImage = if topic_id.is_nil() {
             image.topic(topic_name)?
         } else {

@@ -70,7 +70,7 @@ fn parked_fetch(topic: &str, max_wait_ms: i32) -> FetchRequest {
 }
 
 #[test]
-fn replies_behind_a_parked_fetch_wait_for_it() {
+fn replies_behind_a_parked_fetch_follow_its_reply() {
     for_each_broker(|broker| {
         create_topic(broker, "pipeline-parked", 2);
         let mut connection = connect(broker);

@@ -8,10 +8,12 @@
 )]
 
 mod embedded_cluster;
+mod failovers;
 #[path = "../../../compat-tests/tests/clients/support.rs"]
 mod support;
 #[path = "../../../compat-tests/tests/clients/transact.rs"]
 mod transact;
+mod waiting_fetches;
 
 use compat_tests::clients::Client;
 use compat_tests::cluster::{ClusterOptions, for_each_cluster};

@@ -31,8 +31,11 @@ mod readers;
 pub mod refusals;
 #[doc(hidden)]
 pub mod share;
+mod timing;
 
 pub use blocking_jobs::BlockingJobs;
 pub use part::RecordsPart;
 #[doc(hidden)]
 pub use readers::Readers;
+#[doc(hidden)]
+pub use timing::Timing;

@@ -14,6 +14,7 @@ use crate::blocking_jobs::BlockingJobs;
 use crate::fetch_session::FetchSessionCache;
 use crate::readers::Readers;
 use crate::refusals::Refusals;
+use crate::timing::Timing;
 
 /// The components of the broker that the handlers of this crate use.
 pub struct RecordsPart {
@@ -44,6 +45,7 @@ pub struct RecordsPart {
     pub lookups: BlockingJobs,
     /// Counts and logs what is refused.
     pub refusals: Refusals,
+    pub timing: Timing,
     /// Set when the broker stops, which ends the waits of parked replies.
     pub stop: StopFlag,
 }

@@ -118,6 +118,18 @@ impl Census {
         }
     }
 
+    /// Whether the client of an open connection has named librdkafka, or a binding of it, as its software.
+    pub(crate) fn is_librdkafka(&self, connection_id: u64) -> bool {
+        let counted = self.counted.lock();
+        let open = counted.open.get(&connection_id);
+        open.and_then(|open| open.software.as_deref())
+            .is_some_and(|[name, version]| {
+                name.contains("rdkafka")
+                    || version.contains("rdkafka")
+                    || name.starts_with("confluent-kafka-")
+            })
+    }
+
     pub(crate) fn on_named(&self, connection_id: u64, client: Client) {
         if let Some(open) = self.counted.lock().open.get_mut(&connection_id) {
             open.client = Some(Arc::new(client));

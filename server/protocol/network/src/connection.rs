@@ -8,14 +8,11 @@
 //!
 //! A request is *parked* when it has been handled and its response waits for an event, such as the high watermark
 //! advancing. Kafka keeps such requests in its purgatory.
-//!
-//! Any request that arrives behind a follower's parked fetch ends that fetch's wait. A follower can therefore add a
-//! partition without a new connection or fetch session. Two fetches of one session never overlap, because their
-//! responses could repeat records.
 
 mod holding;
 mod linger;
 mod logging_in;
+mod parked;
 mod turn;
 
 use std::future::{Future, poll_fn};
@@ -38,7 +35,7 @@ use super::audit;
 use super::channel::Channel;
 use super::frame::{FrameReader, MAX_BATCH_BYTES};
 use super::handler::DynHandler;
-use super::login::{Login, api_key};
+use super::login::Login;
 use super::memory::Grant;
 use super::opening::Opening;
 use super::registry::OpenConnection;
@@ -185,7 +182,7 @@ impl Connection {
             let is_heavy = self.queue.request_bytes() >= MAX_IN_FLIGHT_BYTES && self.uses_pools();
             let answered = aside_if(is_heavy, || {
                 self.poll_running(cx);
-                self.queue.poll_front(cx, &self.ctx.metrics)
+                self.poll_responses(cx)
             });
             if answered == Err(ResponseFailed) {
                 self.close_without_response(CloseReason::Internal);
@@ -220,14 +217,6 @@ impl Connection {
     /// Whether another request may be handled now.
     fn may_handle(&self) -> bool {
         self.muted.is_none() && self.has_room() && !self.is_behind_parked()
-    }
-
-    /// Whether the request in front has to see the outcome of a parked one.
-    fn is_behind_parked(&self) -> bool {
-        self.queue.parked_api_key().is_some_and(|parked| {
-            let front = self.frames.front();
-            front.len() >= size_of::<i16>() && !self.handler.may_overlap(parked, api_key(front))
-        })
     }
 
     /// Begins or prolongs the pause that a response has told the client of.

@@ -174,6 +174,17 @@ impl FrameReader {
         count
     }
 
+    /// The api keys of the frames that have begun to arrive, in order.
+    pub(crate) fn api_keys(&self) -> impl Iterator<Item = i16> {
+        let mut rest = &self.buffer[..];
+        std::iter::from_fn(move || {
+            let (length, frame) = rest.split_first_chunk::<LENGTH_BYTES>()?;
+            let length = u32::from_be_bytes(*length) as usize;
+            rest = frame.get(length..).unwrap_or_default();
+            frame.first_chunk().copied().map(i16::from_be_bytes)
+        })
+    }
+
     /// What has arrived of the frame in front, without its length prefix.
     pub(crate) fn front(&self) -> &[u8] {
         match self.front_frame_bytes() {

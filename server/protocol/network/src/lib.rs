@@ -9,6 +9,7 @@ mod channel;
 mod connection;
 mod connection_rates;
 pub mod context;
+mod early_answers;
 mod frame;
 mod handler;
 mod listener;
@@ -33,6 +34,8 @@ mod in_memory_tests;
 pub use census::{Census, ListenerTotals};
 pub use connection_rates::AddressRates;
 pub use context::RequestContext;
+#[doc(hidden)]
+pub use early_answers::EarlyAnswers;
 pub use handler::RequestHandler;
 pub use listener::{BindError, Listener, ListenerConfig, ListenerKind};
 #[doc(hidden)]
@@ -42,6 +45,8 @@ pub use memory::Draft;
 #[doc(hidden)]
 pub use metrics::Stages;
 pub use metrics::{ApiCounters, NetworkMetrics, TIME_BUCKETS};
+#[doc(hidden)]
+pub use observed::History;
 pub use registry::NetworkSettings;
 pub use security::{ListenerSasl, ListenerSecurity, OfferedMechanism};
 pub use server::{NetworkConfig, SocketServer};

@@ -1,4 +1,4 @@
-//! What a node observes of its clients, for the log and for `highwater doctor`.
+//! What a node observes of its clients, for the log, for `highwater doctor` and for failovers.
 //!
 //! A connection that produces or fetches passes a few milestones, each of them once. Afterwards a successful request
 //! only tests a flag of its own session.
@@ -6,9 +6,11 @@
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use highwater_diagnosis::text::{clip, duration};
 use highwater_diagnosis::{About, Attention, Client, Rejection, What};
+use highwater_host::clock::{self, Instant};
 use highwater_quotas::{Allowance, QuotaKind};
 use highwater_wire::CloseReason;
 use kafka_protocol::ResponseError;
@@ -20,10 +22,26 @@ use crate::{ListenerKind, Proof, RequestContext, audit};
 /// Events of one connection that are recorded in a second. One request can have a million refused entries.
 const EVENTS_PER_SECOND: u32 = 500;
 
+/// What a connection has been used for.
+#[derive(Debug, Clone, Copy)]
+pub struct History {
+    /// When its handshakes ended: TLS, ApiVersions and SASL.
+    pub ready_at: Instant,
+    /// The time from then to its first other request.
+    pub silence: Duration,
+    /// Whether it has had a request for a leader or a coordinator.
+    pub has_arrived: bool,
+    pub has_written: bool,
+    pub has_sought_coordinator: bool,
+}
+
 /// How far a connection has come.
 #[derive(Debug, Default)]
 pub(crate) struct Milestones {
     is_named: AtomicBool,
+    ready_at: Mutex<Option<Instant>>,
+    first_request_at: OnceLock<Instant>,
+    has_sought_coordinator: AtomicBool,
     has_arrived: AtomicBool,
     first_topic: OnceLock<Box<str>>,
     has_written_more: AtomicBool,
@@ -32,6 +50,14 @@ pub(crate) struct Milestones {
 }
 
 impl Milestones {
+    /// Those of a session that begins now. A login begins a new session.
+    pub(crate) fn new() -> Self {
+        Milestones {
+            ready_at: Mutex::new(Some(clock::now())),
+            ..Milestones::default()
+        }
+    }
+
     fn admits_event(&self, now_ms: u64) -> bool {
         let mut spent = self.spent.lock();
         if spent.0 != now_ms / 1000 {
@@ -50,6 +76,25 @@ impl RequestContext {
             user: clip(self.session.principal()),
             id: clip(self.client_id.as_deref().unwrap_or_default()),
         }
+    }
+
+    #[doc(hidden)]
+    pub fn is_librdkafka(&self) -> bool {
+        self.metrics.census().is_librdkafka(self.connection_id)
+    }
+
+    /// `None` until the first request after the handshakes.
+    #[doc(hidden)]
+    pub fn history(&self) -> Option<History> {
+        let milestones = &self.session.milestones;
+        let ready_at = (*milestones.ready_at.lock())?;
+        Some(History {
+            ready_at,
+            silence: (milestones.first_request_at.get()?).saturating_duration_since(ready_at),
+            has_arrived: milestones.has_arrived.load(Relaxed),
+            has_written: milestones.first_topic.get().is_some(),
+            has_sought_coordinator: milestones.has_sought_coordinator.load(Relaxed),
+        })
     }
 
     /// Records an event of this client. `detail` must have no secret, and nothing of a record's content.
@@ -134,7 +179,13 @@ impl RequestContext {
         if !milestones.is_named.swap(true, Relaxed) {
             census.on_named(self.connection_id, self.client());
         }
+        if self.api_key == ApiKey::ApiVersions as i16 {
+            *milestones.ready_at.lock() = Some(clock::now());
+        } else {
+            milestones.first_request_at.get_or_init(clock::now);
+        }
         if self.api_key == ApiKey::FindCoordinator as i16 {
+            milestones.has_sought_coordinator.store(true, Relaxed);
             self.record(About::default(), What::SoughtCoordinator, "");
         } else if is_sent_to_advertised_address(self.api_key) {
             milestones.has_arrived.store(true, Relaxed);

@@ -96,6 +96,13 @@ impl ResponseQueue {
         (place >= self.first_slot).then_some(api_key)
     }
 
+    /// The api keys of the requests whose responses are still to come, in order.
+    pub(crate) fn api_keys(&self) -> impl Iterator<Item = i16> {
+        (self.slots.iter())
+            .filter(|(_, slot)| !matches!(slot, Slot::Skipped))
+            .map(|(stamp, _)| stamp.api_key)
+    }
+
     /// Whether a request is parked whose api key `is_meant` accepts.
     pub(crate) fn has_parked(&self, is_meant: impl Fn(i16) -> bool) -> bool {
         (self.slots.iter())

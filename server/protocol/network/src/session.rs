@@ -13,8 +13,8 @@ use highwater_host::clock;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::StopFlag;
 use crate::observed::Milestones;
+use crate::{EarlyAnswers, StopFlag};
 
 /// The principal of a client that has not proved who it is.
 pub const ANONYMOUS: &str = "User:ANONYMOUS";
@@ -55,6 +55,7 @@ pub struct Session {
     produce_state: OnceLock<Box<dyn Any + Send + Sync>>,
     closed: StopFlag,
     is_hurried: AtomicBool,
+    early_answers: EarlyAnswers,
     pub(crate) milestones: Milestones,
 }
 
@@ -73,7 +74,8 @@ impl Session {
             produce_state: OnceLock::new(),
             closed: StopFlag::default(),
             is_hurried: AtomicBool::new(false),
-            milestones: Milestones::default(),
+            early_answers: EarlyAnswers::default(),
+            milestones: Milestones::new(),
         }
     }
 
@@ -169,6 +171,12 @@ impl Session {
     #[doc(hidden)]
     pub fn closed(&self) -> &StopFlag {
         &self.closed
+    }
+
+    #[doc(hidden)]
+    #[inline]
+    pub fn early_answers(&self) -> &EarlyAnswers {
+        &self.early_answers
     }
 
     pub(crate) fn hurry(&self, is_hurried: bool) {

@@ -76,7 +76,7 @@ impl Node {
             config: Arc::new(config),
             cluster_id,
             faults,
-            hides_disconnects: options.has_kafka_timing && id == CONTROLLER,
+            has_kafka_timing: options.has_kafka_timing,
             tell,
             asked_to_end,
         };
@@ -164,7 +164,7 @@ struct Run {
     config: Arc<DynamicConfig>,
     cluster_id: String,
     faults: Arc<Faults>,
-    hides_disconnects: bool,
+    has_kafka_timing: bool,
     tell: watch::Sender<Phase>,
     asked_to_end: watch::Receiver<bool>,
 }
@@ -237,8 +237,12 @@ impl Owner for Run {
     }
 
     fn on_bound(&self, listeners: BoundListeners) -> anyhow::Result<BoundListeners> {
-        let (faults, hides_disconnects) = (Arc::clone(&self.faults), self.hides_disconnects);
+        let (faults, has_kafka_timing) = (Arc::clone(&self.faults), self.has_kafka_timing);
+        let hides_disconnects = has_kafka_timing && self.config.current().node_id == CONTROLLER;
         Ok(listeners.through(move |broker| {
+            if has_kafka_timing {
+                broker.use_kafka_timing();
+            }
             Interceptor::new(broker, Arc::clone(&faults), hides_disconnects)
         }))
     }

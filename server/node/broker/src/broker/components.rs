@@ -25,8 +25,8 @@ use highwater_transactions::TransactionCoordinator;
 
 use super::wiring::group_coordinator;
 use crate::node::{
-    Broker, ClusterPart, ControllerPart, GroupsPart, MemoryPart, MetadataBudget, Parts, Progress,
-    RecordsPart, StopFlag, TransactionsPart,
+    Broker, ClusterPart, ControllerPart, Failovers, GroupsPart, MemoryPart, MetadataBudget, Parts,
+    Progress, RecordsPart, StopFlag, TransactionsPart,
 };
 use crate::security::NodeSecurity;
 
@@ -127,6 +127,7 @@ pub(super) fn components(
     let committed = Arc::clone(controller.committed());
     let loopbacks = highwater_network::Loopbacks::of(&current.network_listeners());
     let authorizer = Authorizer::with_loopbacks(current.authorizer.clone(), committed, loopbacks);
+    let timing = highwater_records::Timing::default();
     let records = Arc::new(RecordsPart {
         authorizer: authorizer.clone(),
         replicas: Arc::clone(&replicas),
@@ -141,6 +142,7 @@ pub(super) fn components(
         inflating: highwater_records::BlockingJobs::for_inflating(memory_bytes),
         inflating_extreme: highwater_records::BlockingJobs::for_extreme_inflating(),
         lookups: highwater_records::BlockingJobs::for_lookups(),
+        timing: timing.clone(),
         refusals: refusals.clone(),
         stop: stop.clone(),
     });
@@ -183,6 +185,7 @@ pub(super) fn components(
             config: Arc::clone(&config),
             replicas: Arc::clone(&replicas),
             security: Arc::clone(&security),
+            failovers: Failovers::new(timing),
             awaits_initial_data: false.into(),
             metadata_budget: MetadataBudget::new(
                 memory,

@@ -187,12 +187,14 @@ fn is_alone(broker: &Broker) -> bool {
 fn peers(broker: &Arc<Broker>, config: &BrokerConfig) -> Peers {
     let controller = broker.controller.clone();
     let metadata = controller.clone();
+    let failovers = Arc::clone(&broker.parts.cluster.failovers);
     let endpoints = PeerEndpoints::new(
         controller.broker_id(),
         config.inter_broker_listener_name.clone(),
         config.replica_client(),
         move || metadata.image(),
-    );
+    )
+    .reporting(move |leader, is_answering| failovers.on_contact(leader, is_answering));
     let timeout_ms = config.controller_socket_timeout_ms.unsigned_abs();
     let request_timeout = Duration::from_millis(timeout_ms.into());
     let channel = broker

@@ -240,6 +240,8 @@ impl RunningBroker {
         subscribers.push(Box::new(move |image, delta| {
             share.on_metadata(image, delta)
         }));
+        let failovers = &broker.parts.cluster.failovers;
+        subscribers.push(failovers.subscriber(broker.controller.publisher()));
         subscribers.push(warn_of_too_few_replicas(&broker.config, &image));
         subscribers.push(warn_of_unregistered_listeners(&broker.config, &image));
         if !broker.authorizer.is_enabled() {

@@ -81,6 +81,12 @@ impl Broker {
         now_ms()
     }
 
+    /// Makes clients wait behind their fetches, and for a new leader, as long as Apache Kafka does.
+    #[doc(hidden)]
+    pub fn use_kafka_timing(&self) {
+        self.parts.records.timing.use_kafkas();
+    }
+
     /// Whether the broker has begun to stop. Parked requests answer with what they have.
     pub fn is_stopping(&self) -> bool {
         self.stop.is_set()

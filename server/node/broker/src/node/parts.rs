@@ -21,7 +21,7 @@ use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_share::Persister;
 use highwater_transactions::TransactionCoordinator;
 
-use super::{MemoryPart, MetadataBudget};
+use super::{Failovers, MemoryPart, MetadataBudget};
 use crate::security::NodeSecurity;
 
 /// Built once at start. A request borrows its part, and clones one `Arc` if it has to keep it.
@@ -65,6 +65,7 @@ pub(crate) struct ClusterPart {
     pub(crate) config: Arc<DynamicConfig>,
     pub(crate) replicas: Arc<ReplicaManager>,
     pub(crate) security: Arc<NodeSecurity>,
+    pub(crate) failovers: Arc<Failovers>,
     pub(crate) metadata_budget: MetadataBudget,
     /// Set while the node has yet to load `initial.schemas` and `initial.records`.
     pub(crate) awaits_initial_data: AtomicBool,

@@ -9,6 +9,7 @@ mod tests;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use highwater_client::{Client, ClientConfig, ClientError};
 use highwater_replication::cluster::ClusterImage;
@@ -26,6 +27,8 @@ use self::questions::{Answer, Question, Questions};
 
 /// Returns the latest metadata.
 type Image = dyn Fn() -> Arc<ClusterImage> + Send + Sync;
+/// Takes a leader, and whether it answers fetches.
+type OnContact = dyn Fn(BrokerId, bool) + Send + Sync;
 
 /// What the endpoints of a node share.
 struct Shared {
@@ -40,6 +43,7 @@ struct Shared {
 #[derive(Clone)]
 pub struct PeerEndpoints {
     shared: Arc<Shared>,
+    on_contact: Option<Arc<OnContact>>,
 }
 
 impl PeerEndpoints {
@@ -57,7 +61,19 @@ impl PeerEndpoints {
                 client: Arc::new(client),
                 image: Box::new(image),
             }),
+            on_contact: None,
         }
+    }
+
+    /// Calls `on_contact` with false when a leader stops answering fetches, and with true when it answers again.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reporting(
+        mut self,
+        on_contact: impl Fn(BrokerId, bool) + Send + Sync + 'static,
+    ) -> Self {
+        self.on_contact = Some(Arc::new(on_contact));
+        self
     }
 }
 
@@ -79,6 +95,8 @@ impl LeaderEndpointFactory for PeerEndpoints {
                 shared: Arc::clone(&self.shared),
                 client: Mutex::new(None),
             }),
+            is_answered: AtomicBool::new(true),
+            on_contact: self.on_contact.clone(),
             offsets: Questions::new(),
             epoch_ends: Questions::new(),
         })
@@ -92,6 +110,9 @@ impl LeaderEndpointFactory for PeerEndpoints {
 struct PeerEndpoint {
     fetcher_id: usize,
     link: Arc<Link>,
+    /// Whether the last fetch got a response.
+    is_answered: AtomicBool,
+    on_contact: Option<Arc<OnContact>>,
     offsets: Questions<ReplicaOffset, i64>,
     epoch_ends: Questions<LeaderEpoch, Option<EpochEnd>>,
 }
@@ -180,6 +201,11 @@ impl LeaderEndpoint for PeerEndpoint {
             let fetched = client
                 .call_within(request::FETCH_VERSIONS, |_| request::fetch(request))
                 .await;
+            if self.is_answered.swap(fetched.is_ok(), Ordering::Relaxed) != fetched.is_ok()
+                && let Some(on_contact) = &self.on_contact
+            {
+                on_contact(self.link.leader, fetched.is_ok());
+            }
             let (_, fetched) = fetched.map_err(|error| disconnected(&error))?;
             if response::is_unauthorized(&fetched) {
                 highwater_client::log_missing_right(client.address(), "a follower's Fetch");

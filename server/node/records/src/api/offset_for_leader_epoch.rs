@@ -31,6 +31,8 @@ pub fn handle(
     ctx: &RequestContext,
     request: OffsetForLeaderEpochRequest,
 ) -> Reply {
+    // A consumer checks its position with a new leader before it adds the partition to its fetches.
+    ctx.session.early_answers().on_position_sought();
     let wants_epochs = request.unknown_tagged_fields.contains_key(&LOG_EPOCHS_TAG);
     let mut listed = HashSet::new();
     let topics = request.topics.into_iter().map(|topic| {

@@ -10,9 +10,9 @@ use highwater_config::Budget;
 use highwater_host::clock;
 use highwater_wire::{Api, Reply, request_shape};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::ApiKey;
 use tokio::time::{Instant, Sleep, sleep};
 
+use super::parked::is_fetch;
 use super::{Connection, End};
 use crate::audit;
 use crate::frame::{MAX_BATCH_BYTES, READ_AHEAD_BYTES, Room};
@@ -200,10 +200,7 @@ impl Connection {
         let (key, now) = (api_key(self.frames.front()), clock::now());
         let now_ms = self.open.now_ms();
         // A fetch is answered early instead: the writes that fill the account may be waiting for it.
-        let is_fetch = [ApiKey::Fetch, ApiKey::ShareFetch]
-            .map(|key| key as i16)
-            .contains(&key);
-        let would_keep = self.queue.request_bytes() + if is_fetch { 0 } else { weight };
+        let would_keep = self.queue.request_bytes() + if is_fetch(key) { 0 } else { weight };
         let waits_for_readers = (memory.being_read(key)).is_some_and(|mark| mark.is_set(now_ms))
             && (key != self.ctx.api_key || self.holdings.had_large_response)
             && !self.ctx.session.is_follower()

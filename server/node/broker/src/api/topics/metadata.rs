@@ -6,6 +6,7 @@ use std::sync::Arc;
 use highwater_authorizer::{Authorizer, Purpose, Resource};
 use highwater_diagnosis::{About, Address, What};
 use highwater_network::RequestContext;
+use highwater_records::advertised::node;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage, topic_name};
 use highwater_storage::TopicId;
 use highwater_wire::{CloseReason, Reply, ResponseBody};
@@ -15,6 +16,7 @@ use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse};
+use tokio::time::timeout_at;
 
 use super::mutation_quota;
 use crate::api::cluster_nodes::{broker_ids, nodes, offline_replicas, reachable};
@@ -58,7 +60,7 @@ pub(super) fn handle(
         .filter_map(|topic| Some(topic.name.as_ref()?.as_str()))
         .collect();
     if unknown.is_empty() {
-        return answer(ctx, &request, &response).into();
+        return answer_after_failover(part, ctx, request, &response);
     }
     for name in &unknown {
         ctx.record(About::topic(name), What::AutoCreated, "");
@@ -67,6 +69,26 @@ pub(super) fn handle(
     let (part, ctx) = (Arc::clone(part), ctx.clone());
     Reply::Parked(Box::pin(async move {
         part.stop.until_set(created).await;
+        answer(&ctx, &request, &describe(&part, &ctx, &request))
+    }))
+}
+
+/// Answers with `response`, unless that names a leader which is probably about to be replaced.
+fn answer_after_failover(
+    part: &Arc<ClusterPart>,
+    ctx: &RequestContext,
+    request: MetadataRequest,
+    response: &MetadataResponse,
+) -> Reply {
+    let Some((leader, until)) = part.failovers.awaited(ctx, &request, &response.topics) else {
+        return answer(ctx, &request, response).into();
+    };
+    let (part, ctx) = (Arc::clone(part), ctx.clone());
+    Reply::Parked(Box::pin(async move {
+        let is_fenced =
+            |image: &ClusterImage| image.broker(leader).is_none_or(|broker| broker.fenced);
+        let fenced = part.controller.publisher().wait_for(is_fenced);
+        part.stop.until_set(timeout_at(until, fenced)).await;
         answer(&ctx, &request, &describe(&part, &ctx, &request))
     }))
 }
@@ -155,7 +177,9 @@ fn describe(
         }
         Some(topics) => view.topics_by_name(topics, || creates_topics(part, request)),
     };
-    let brokers = nodes.into_iter().map(|node| {
+    let kept = part.failovers.take_kept(ctx, request, &image, &topics);
+    let kept = (kept.into_iter()).filter_map(|id| node(&part.controller, ctx, image.broker(id)?));
+    let brokers = nodes.into_iter().chain(kept).map(|node| {
         MetadataResponseBroker::default()
             .with_node_id(node.id)
             .with_host(node.host)

@@ -26,6 +26,7 @@ mod quota;
 mod response;
 mod splice;
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -83,10 +84,13 @@ pub fn decode_and_handle(
 /// Handles a Fetch request: updates its session and evaluates it. Answers at once if that suffices, and otherwise parks
 /// the request to wait for records or to read them from disk.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) -> Reply {
+    let reader = reader(&request, ctx.api_version);
     let mut fetch = Fetch {
         part: Arc::clone(part),
         ctx: ctx.clone(),
-        reader: reader(&request, ctx.api_version),
+        may_answer_early: reader.follower.is_none()
+            && part.timing.may_answer_early(request.min_bytes),
+        reader,
         denials: Denials::default(),
         limits: limits(part, &request),
         next_epoch: epoch_after(request.session_epoch),
@@ -121,6 +125,9 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     }
     if fetch.reader.follower.is_none() && fetch.is_observed {
         fetch.move_cursors(context.targets(), &evaluation, Stage::Parked, now_ms);
+    }
+    if park {
+        fetch.shorten_first_wait();
     }
     // Copy the rack, since a slice would keep the whole request frame alive while the fetch is parked.
     fetch.reader.rack = StrBytes::from_string(fetch.reader.rack.as_str().to_owned());
@@ -158,6 +165,8 @@ struct Fetch {
     is_observed: bool,
     max_wait_ms: i32,
     deadline: Instant,
+    /// Whether the rules of [`highwater_network::EarlyAnswers`] apply.
+    may_answer_early: bool,
     /// The epoch that the session expects next. If the session has another, a later request has begun.
     next_epoch: i32,
     /// Whether the session has idle partitions besides the targets.
@@ -195,6 +204,16 @@ impl Fetch {
         }
     }
 
+    /// Moves the deadline forward if the client may be about to add partitions.
+    fn shorten_first_wait(&mut self) {
+        if self.may_answer_early
+            && let Some(wait_ms) = self.ctx.session.early_answers().take_first_wait_ms()
+            && self.ctx.is_librdkafka()
+        {
+            self.deadline = self.deadline.min(deadline_after(wait_ms));
+        }
+    }
+
     /// Makes one pass over the targets of `context`, and charges its time to the client's request quota.
     fn evaluate(&self, context: &FetchContext, pass: Pass) -> Evaluation {
         let _stopwatch = self.ctx.stopwatch();
@@ -227,7 +246,8 @@ impl Fetch {
     }
 
     /// Waits until the fetch is due, and returns its last evaluation. The wait also ends at the deadline, when the
-    /// client disconnects or sends the session's next fetch, when memory is short, and when the broker stops.
+    /// client disconnects or sends the session's next fetch, when the fetch gives way to another request, when memory is
+    /// short, and when the broker stops.
     async fn wait(&mut self, context: &mut FetchContext) -> Evaluation {
         let notify = Arc::new(Notify::new());
         loop {
@@ -241,9 +261,12 @@ impl Fetch {
                 return evaluation;
             }
             drop(evaluation);
-            let moved = tokio::time::timeout_at(self.deadline, notify.notified());
+            let early_answers = self.ctx.session.early_answers();
+            let notified = pin!(notify.notified());
+            let moved = early_answers.until_in_the_way(self.may_answer_early, notified);
+            let moved = tokio::time::timeout_at(self.deadline, moved);
             let moved = self.part.stop.until_set(self.ctx.session.long_poll(moved));
-            let is_over = !matches!(moved.await, Some(Some(Ok(()))));
+            let is_over = !matches!(moved.await, Some(Some(Ok(Some(())))));
             // With `min_bytes` of 1, nearly every wake-up brings records, so evaluate before registering again.
             if is_over || self.limits.min_bytes <= 1 {
                 self.add_changed(context, &notify);

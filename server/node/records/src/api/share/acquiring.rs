@@ -4,6 +4,7 @@
 //! hundred members for a record that only one of them gets would cost a hundred times as much.
 
 use std::borrow::Cow;
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -30,6 +31,8 @@ pub(super) struct Fetch {
     pub(super) min_bytes: usize,
     pub(super) max_bytes: usize,
     pub(super) deadline: Instant,
+    /// Whether the wait ends when another kind of request is behind the fetch.
+    pub(super) may_answer_early: bool,
     /// The offset of the metadata that the permissions and `settings` were taken from.
     pub(super) checked_at: i64,
     /// Set if this fetch makes share partitions load; it then returns records of one partition only. Apache Kafka
@@ -145,8 +148,8 @@ impl Fetch {
     }
 
     /// Waits until a partition may have records: on `gathered` for a fetch with `min_bytes`, or else for this fetch's
-    /// turn at any partition. Returns false if the deadline passes, the client disconnects, memory is short or the
-    /// broker stops.
+    /// turn at any partition. Returns false if the deadline passes, the client disconnects, memory is short, the fetch
+    /// gives way to another request, or the broker stops.
     async fn wait(&self, gathered: Option<&Notify>) -> bool {
         if clock::now() >= self.deadline {
             return false;
@@ -164,10 +167,12 @@ impl Fetch {
                 ),
             }
         };
+        let (early_answers, woken) = (self.ctx.session.early_answers(), pin!(woken));
+        let woken = early_answers.until_in_the_way(self.may_answer_early, woken);
         let waited = (self.ctx.session).long_poll(timeout_at(self.deadline, woken));
         matches!(
             self.part.context.records.stop.until_set(waited).await,
-            Some(Some(Ok(())))
+            Some(Some(Ok(Some(()))))
         )
     }
 

@@ -81,6 +81,7 @@ pub fn handle(
         min_bytes: bytes(request.min_bytes).min(max_bytes),
         max_bytes,
         deadline,
+        may_answer_early: (part.context.records.timing).may_answer_early(request.min_bytes),
         checked_at: part.context.records.controller.publisher().peek().offset(),
         takes_one_partition: false,
         targets: Vec::new(),

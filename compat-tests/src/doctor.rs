@@ -141,8 +141,9 @@ impl Doctor {
         })
     }
 
+    /// Waits until `found` returns something.
     #[track_caller]
-    fn wait<T>(&self, what: &str, found: impl Fn(&Diagnosis) -> Option<T>) -> T {
+    pub fn wait<T>(&self, what: &str, found: impl Fn(&Diagnosis) -> Option<T>) -> T {
         let mut last = None;
         let attempt = || {
             if last.is_some() {

@@ -101,6 +101,52 @@ def one_short() -> None:
         reader.close()
 
 
+def one_by_one() -> None:
+    """Makes a new consumer for each record."""
+    fill(1000)
+    while True:
+        reader = member()
+        reader.commit(read(reader, 1), asynchronous=False)
+        time.sleep(1)
+        reader.close()
+
+
+def pipeline(written: int, taken: int) -> None:
+    """Writes and reads up to so many records in each round, whatever fails."""
+    producer, reader = Producer(COMMON), member({"enable.auto.commit": True, "auto.commit.interval.ms": 1000})
+    while True:
+        for _ in range(written):
+            producer.produce(NAME, b"x")
+        producer.poll(0)
+        if reader.consume(taken, 0.1):
+            print("ready")
+        time.sleep(0.5)
+
+
+def steady() -> None:
+    pipeline(1, 1000)
+
+
+def too_slow() -> None:
+    pipeline(5, 1)
+
+
+def stored() -> None:
+    """Leaves a group at a record with a schema id, one at its transaction's marker, and one at an aborted record."""
+    producer = Producer({**COMMON, "transactional.id": NAME, "compression.type": "lz4"})
+    producer.init_transactions(60)
+    for end in producer.commit_transaction, producer.abort_transaction:
+        producer.begin_transaction()
+        producer.produce(NAME, b"\0\0\0\0\7" + b"x" * 1000, b"key")
+        producer.flush()
+        end(60)
+    for offset in range(3):
+        reader = consumer({"group.id": f"{NAME}-{offset}"})
+        reader.committed([TopicPartition(NAME, 0)], 60)
+        reader.commit(offsets=[TopicPartition(NAME, 0, offset)], asynchronous=False)
+    print("ready")
+
+
 def unpolled() -> None:
     fill(1)
     first = member()

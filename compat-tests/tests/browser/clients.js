@@ -52,7 +52,9 @@ async function scenario(browser) {
   await shows(page, '#rebalances', 'a member joined', 'billing-app');
   await look(page, 'group');
   execFileSync(binary, ['produce', 'orders', '-b', bootstrap], {input: 'paid\n'});
-  await until(page, 'the end of the finding', () => document.getElementById('findings').innerText.includes('got only later ones'));
+  await until(page, 'the end of the finding', () => !document.querySelector('.finding'));
+  await shows(page, '#lags', 'caught up');
+  check(await page.$eval('#lags', lags => lags.getBoundingClientRect().top < document.getElementById('facts').getBoundingClientRect().top), 'the facts push the lags down');
   await shows(page, '#tiles .good', 'Stable');
   await close(page);
 }

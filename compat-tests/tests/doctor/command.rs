@@ -58,7 +58,11 @@ fn a_finding_of_any_broker_is_printed_as_text_and_selected_by_its_topic() {
             first,
             &["--topic", "orders"],
             0,
-            &["no problems", "other findings"],
+            &[
+                "no problems under this name",
+                "other findings",
+                "have no key",
+            ],
         );
         prints(
             first,
@@ -164,4 +168,39 @@ fn a_healthy_cluster_has_no_problems_for_a_user_without_rights() {
         );
     let _broker = Broker::start(BrokerKind::Highwater, options).unwrap();
     prints(&address, &[], 0, &["found no problems", "are hidden"]);
+}
+
+#[test]
+fn a_quorum_that_has_just_been_lost_is_not_called_healthy() {
+    with_doctor(
+        &ClusterOptions::new().with_controller_apart(),
+        |cluster, doctor| {
+            doctor.assert_healthy();
+            cluster.pause(3001).unwrap();
+            prints(&cluster.bootstrap(), &[], 1, &["quorum"]);
+        },
+    );
+}
+
+#[test]
+fn a_retriable_error_is_named_with_its_reason_while_it_lasts() {
+    with_doctor(&ClusterOptions::new(), |cluster, doctor| {
+        cluster.create_topic("orders", &[&[2, 3, 1]], &[]);
+        let request = produce_request(
+            "orders",
+            vec![(0, Batch::of(vec![Record::default()]).encode())],
+        );
+        doctor.wait("a lasting error", |diagnosis| {
+            cluster
+                .connect(1)
+                .unwrap()
+                .named("stale")
+                .call(9, &request)
+                .unwrap();
+            diagnosis
+                .finding(&["problem", "stale", "NOT_LEADER_OR_FOLLOWER", "broker 1"])
+                .cloned()
+        });
+        doctor.wait_until_gone(&[]);
+    });
 }

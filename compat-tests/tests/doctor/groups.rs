@@ -218,16 +218,17 @@ fn members_that_die_at_one_offset_are_named_until_one_gets_past_it() {
 }
 
 #[test]
-fn a_consumer_for_each_record_is_named() {
+fn tests_that_share_a_group_are_healthy() {
     for_each_application(|app| {
         for round in 1..=5 {
-            // Nothing comes between two members, or they would be the runs of a scheduled job.
             app.join(&format!("m{round}"), "");
             app.produce(1);
             app.wait_for_commit(10 + round);
             app.leave(&format!("m{round}"));
         }
-        app.doctor().wait_for(&["short_lived_members", "5 times"]);
+        app.doctor()
+            .wait_for_note(&["joined and went again 5 times"]);
+        app.doctor().assert_healthy();
     });
 }
 

@@ -17,7 +17,9 @@ fn start(cluster: &Cluster, role: &str) -> Running {
 
 #[test]
 fn each_way_of_getting_nowhere_is_named_with_its_severity() {
-    let cases: [(&str, &[&str]); 10] = [
+    let cases: [(&str, &[&str]); 12] = [
+        ("one_by_one", &["short_lived_members", "note"]),
+        ("too_slow", &["falling_behind", "note", "a minute"]),
         ("seconds", &["expired_timestamp", "problem", "seconds"]),
         (
             "too_many_replicas",
@@ -33,7 +35,13 @@ fn each_way_of_getting_nowhere_is_named_with_its_severity() {
         ("unpolled", &["awaited_member", "note", "does not poll"]),
         (
             "paused",
-            &["stuck_at_offset", "note", "offset 4,", "paused"],
+            &[
+                "stuck_at_offset",
+                "note",
+                "offset 4,",
+                "paused",
+                "1 byte with no schema id",
+            ],
         ),
         (
             "paused_beside_another",
@@ -80,17 +88,17 @@ fn healthy_clients_with_one_id_get_facts_and_no_finding() {
         let running = start(cluster, "healthy");
         doctor.assert_no_finding_during(|| {
             running.wait_for_output("ready");
-            of_topic.wait_for_note(&["Possibly harmless", "started at the end"]);
+            of_topic.wait_for_note(&["Seen", "started at the end"]);
         });
         let facts = serde_json::to_string(&of_topic.ask().facts).unwrap();
         for fact in [
             "subscribes to",
             "has partition 0",
             "10 records over 1 connection",
-            "ends at 10",
-            "committed offset 10",
-            "at offset 0, the start",
-            "at offset 10, the end",
+            r#""committed":10"#,
+            "caught up",
+            "started at the start",
+            "started at the end",
         ] {
             assert!(facts.contains(fact), "no {fact:?} in {facts}");
         }
@@ -113,7 +121,7 @@ fn a_consumer_leaves_no_reader_behind_on_a_former_leader() {
         let running = start(cluster, "healthy");
         running.wait_for_output("ready");
         cluster.stop(2).unwrap();
-        wait_for_facts(doctor, "healthy", "waits for new records", 2);
+        wait_for_facts(doctor, "healthy", "waits for new records", 1);
         cluster.start_again(2).unwrap();
         let bootstrap = cluster.bootstrap();
         let elect = format!(
@@ -126,15 +134,16 @@ fn a_consumer_leaves_no_reader_behind_on_a_former_leader() {
                 .status
                 == 0
         });
-        // Both consumers start anew at broker 2, and are still connected to the broker that led meanwhile.
+        // Both consumers, which share a line, start again at broker 2, and are still connected to the broker that led meanwhile.
         own_tools::run(
             "console-producer",
             &["--bootstrap-server", &bootstrap, "--topic", "healthy"],
             b"x\n",
         )
         .unwrap();
-        wait_for_facts(doctor, "healthy", "last fetched offset 11", 2);
-        wait_for_facts(doctor, "healthy", "Reader,", 2);
+        wait_for_facts(doctor, "healthy", r#""end":11"#, 1);
+        wait_for_facts(doctor, "healthy", "Reader,", 1);
+        wait_for_facts(doctor, "healthy", "waits for new records", 1);
     });
 }
 
@@ -162,4 +171,20 @@ fn a_writer_is_known_in_a_topic_that_was_created_again() {
             wait_for_facts(doctor, "recreated", "Writer,", 1);
         },
     );
+}
+
+#[test]
+fn the_record_at_the_commit_is_described() {
+    with_doctor(&ClusterOptions::new(), |cluster, doctor| {
+        start(cluster, "stored").wait_for_output("ready");
+        for words in [
+            "1005 bytes with schema id 7, key with no schema id, lz4",
+            "a transaction marker",
+            "aborted, so",
+            "(retention 168 h)",
+        ] {
+            wait_for_facts(doctor, "stored", words, 1);
+        }
+        doctor.assert_healthy();
+    });
 }

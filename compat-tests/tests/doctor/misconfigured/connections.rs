@@ -138,8 +138,27 @@ fn the_masks_of_hidden_clients_agree_between_brokers() {
         command.args(login.split_whitespace().filter(|word| word.contains('=')));
         let _running = Running::start(command);
         let of_bob = doctor.with(&["-F", bob]);
-        wait_for_facts(&of_bob, "audited", "Reader, a client, in group", 3);
+        wait_for_facts(&of_bob, "audited", "in group \\\"audited\\\": started", 1);
         wait_for_facts(&of_bob, "audited", "Reader, a client, in no group", 1);
+
+        // Describe is not enough to learn what a record is like.
+        run(
+            cluster,
+            &format!("highwater groups reset late --create -t audited --to-earliest -F {admin}"),
+        );
+        let grant = |rights| {
+            run(
+                cluster,
+                &format!(
+                    "highwater acls --add --allow-principal User:bob {rights} --command-config {admin}"
+                ),
+            )
+        };
+        grant("--operation Describe --group late");
+        wait_for_facts(&of_bob, "audited", "no members", 1);
+        wait_for_facts(&of_bob, "audited", "no schema id", 0);
+        grant("--operation Read --topic audited");
+        wait_for_facts(&of_bob, "audited", "no schema id", 1);
     });
 }
 

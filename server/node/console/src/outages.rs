@@ -26,7 +26,7 @@ pub(crate) fn silence_limit(config: &BrokerConfig) -> Duration {
     Duration::from_millis(limit.into()).max(MIN_SILENCE)
 }
 
-/// The outages that clients notice, for a node's report.
+/// The outages for a node's report. A query for nothing else gets only those that clients notice.
 pub fn outages(controller: &ControllerHandle, config: &BrokerConfig, query: &Query) -> Outages {
     let (image, quorum) = (controller.image(), controller.quorum());
     let defaults = replication_defaults(config);
@@ -37,11 +37,17 @@ pub fn outages(controller: &ControllerHandle, config: &BrokerConfig, query: &Que
     let mut topics: Vec<_> = examined
         .into_iter()
         .flat_map(|topic| of_topic(&image, topic, &defaults, query.group.as_deref(), &|_| false))
-        .filter(|outage| outage.trouble != Trouble::UnderReplicated)
+        .filter(|outage| {
+            outage.trouble != Trouble::UnderReplicated || query.only_outages_of.is_none()
+        })
         .collect();
     topics.sort_by_key(|outage| {
         let is_wanted = query.topic.as_ref() == Some(&outage.topic) || is_internal(&outage.topic);
-        (!is_wanted, outage.trouble)
+        (
+            outage.trouble == Trouble::UnderReplicated,
+            !is_wanted,
+            outage.trouble,
+        )
     });
     topics.truncate(MAX_OUTAGES);
     Outages {
@@ -49,6 +55,7 @@ pub fn outages(controller: &ControllerHandle, config: &BrokerConfig, query: &Que
         lacks_controller: quorum
             .silence()
             .is_none_or(|age| age >= silence_limit(config)),
+        silence_ms: quorum.silence().map(|age| age.as_millis() as u64),
         voters: quorum.voter_ids(),
         topics,
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use highwater_diagnosis::groups::{
     Commit, GroupEvent, GroupReport, Member, OpenTransaction, Reader,
 };
+use highwater_diagnosis::stored::Content;
 use highwater_diagnosis::traffic::{Cursor, LogRange, Origin, Traffic, Untracked, Writer};
 use highwater_diagnosis::{Client, Event, Report, What};
 
@@ -22,7 +23,7 @@ pub(crate) struct Cluster<'a> {
 #[derive(Default)]
 pub(crate) struct Topic<'a> {
     /// By partition.
-    pub(crate) logs: BTreeMap<i32, LogRange>,
+    pub(crate) logs: BTreeMap<i32, &'a LogRange>,
     pub(crate) cursors: Vec<&'a Cursor>,
     pub(crate) writers: Vec<&'a Writer>,
 }
@@ -83,7 +84,7 @@ pub(crate) fn may_belong(cursor: &Cursor, group: &GroupReport) -> bool {
 }
 
 /// Whether a member with the client id of `cursor` had joined just before its start.
-pub(crate) fn follows_join(cursor: &Cursor, group: &GroupReport) -> bool {
+fn follows_join(cursor: &Cursor, group: &GroupReport) -> bool {
     group.rebalances.iter().any(|join| {
         join.cause.is_arrival()
             && may_be_same(join.client.as_ref(), cursor.client.as_ref())
@@ -115,7 +116,7 @@ impl<'a> Cluster<'a> {
         let mut topics = BTreeMap::<&str, Topic<'_>>::new();
         for traffic in reports.iter().flat_map(|report| &report.traffic) {
             for logs in &traffic.logs {
-                let by_partition = logs.partitions.iter().map(|log| (log.partition, *log));
+                let by_partition = logs.partitions.iter().map(|log| (log.partition, log));
                 let topic = topics.entry(&logs.topic).or_default();
                 topic.logs.extend(by_partition);
             }
@@ -148,6 +149,16 @@ impl<'a> Cluster<'a> {
 
     pub(crate) fn topic(&self, name: &str) -> &Topic<'a> {
         self.topics.get(name).unwrap_or(&NO_TRAFFIC)
+    }
+
+    /// What is at an offset, if a leader was asked and has told.
+    pub(crate) fn stored(&self, topic: &str, partition: i32, offset: i64) -> Option<&'a Content> {
+        let mut all = self.reports.iter().flat_map(|report| &report.stored);
+        let found = all.find(|stored| {
+            let place = &stored.place;
+            (&*place.topic, place.partition, place.offset) == (topic, partition, offset)
+        });
+        found.map(|stored| &stored.content)
     }
 
     /// The consumers that may have fetched without getting a cursor.

@@ -6,7 +6,7 @@ use serde::Serialize;
 use crate::groups::GroupCause;
 use crate::words::ago;
 
-/// How sure a rule is that something is wrong. Users see two severities, `problem` and `note`; the last three kinds
+/// How sure a rule is that something is wrong. Users see two severities, `problem` and `note`; the last two kinds
 /// are notes that do not even [count](Self::counts).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum Severity {
@@ -19,13 +19,9 @@ pub enum Severity {
     /// It was one of these two, and has neither recurred nor been seen to be corrected.
     #[serde(rename = "note")]
     Past,
-    /// Healthy applications do this too.
+    /// It has happened, and a broker cannot tell whether it matters. It is stated without a guess or advice.
     #[serde(rename = "note")]
-    Doubtful,
-    /// Most applications that do this are healthy, so it is told only to those who ask about a group or
-    /// topic that has no problem.
-    #[serde(rename = "note")]
-    Usual,
+    Fact,
 }
 
 impl Severity {
@@ -82,16 +78,11 @@ pub enum Cause {
     NeverArrives,
     /// Any other connection that a broker closes.
     ClosedConnection,
-    UnknownPartition,
     TopicNotCreated,
     TransactionTimeout,
     ExpiredTimestamp,
     WaitsForBytes,
-    EmptyTopic,
-    AbortedRecords,
-    OnePartition,
-    NeverWrote,
-    /// Any other refusal that a retry cannot cure.
+    /// Any other error that lasts, or that no retry can end.
     RefusedRequest,
     #[serde(untagged)]
     Group(GroupCause),
@@ -120,7 +111,7 @@ impl Cause {
             Self::TooFewReplicas => "Too few replicas are in sync",
             Self::FencedProducers => "A producer is fenced",
             Self::Quota => "A quota throttles a client",
-            Self::ProducerPerRecord => "A client connects anew for every record",
+            Self::ProducerPerRecord => "A client connects again for every record",
             Self::RefusedWrite => "Writes are refused",
             Self::PlaintextToTls => "A client sends plaintext to a TLS listener",
             Self::TlsToPlaintext => "A client uses TLS on a plaintext listener",
@@ -130,15 +121,10 @@ impl Cause {
             Self::OldRequest => "A client's requests are too old",
             Self::NeverArrives => "A client gets metadata and never arrives",
             Self::ClosedConnection => "A broker closes a client's connections",
-            Self::UnknownPartition => "A client asks for a partition that a broker does not have",
             Self::TopicNotCreated => "A topic cannot be created",
             Self::TransactionTimeout => "Transactions time out",
             Self::ExpiredTimestamp => "Records are older than the topic's retention",
             Self::WaitsForBytes => "A consumer waits for more bytes",
-            Self::EmptyTopic => "A consumer reads an empty topic",
-            Self::AbortedRecords => "A topic has aborted records",
-            Self::OnePartition => "All records are in one partition",
-            Self::NeverWrote => "A client left without writing",
             Self::RefusedRequest => "A request is refused",
             Self::Group(cause) => cause.title(),
         }
@@ -169,6 +155,15 @@ impl Finding {
         Self { severity, ..self }
     }
 
+    /// Adds the likely cause, unless this is a mere fact.
+    #[must_use]
+    pub(crate) fn because(mut self, guess: &str) -> Self {
+        if self.severity != Severity::Fact {
+            self.observed = format!("{} {guess}", self.observed);
+        }
+        self
+    }
+
     /// All but the title, in one line.
     pub fn sentence(&self) -> String {
         let (who, observed, change) = (&self.who, &self.observed, &self.change);
@@ -176,8 +171,7 @@ impl Finding {
             Severity::Problem => "Problem".to_owned(),
             Severity::Note => "Note".to_owned(),
             Severity::Past => format!("Last seen {}", ago(self.age_ms)),
-            _ if self.age_ms > RECENT_MS => format!("Possibly harmless, {}", ago(self.age_ms)),
-            Severity::Doubtful | Severity::Usual => "Possibly harmless".to_owned(),
+            Severity::Fact => return format!("Seen {}, {who}: {observed}", ago(self.age_ms)),
         };
         format!("{opening}, {who}: {observed} {change}")
     }

@@ -19,9 +19,12 @@ mod cluster;
 mod facts;
 mod finding;
 mod groups;
+mod lag;
 mod outages;
 mod rules;
 mod scope;
+mod stored;
+mod times;
 mod words;
 
 use std::collections::BTreeSet;
@@ -30,48 +33,74 @@ use highwater_diagnosis::Report;
 use highwater_diagnosis::text::printable;
 
 use self::cluster::Cluster;
-pub use self::facts::{Section, facts};
+pub use self::facts::{Row, Section, facts};
 pub use self::finding::{Cause, Finding, Severity, Symptom};
 pub use self::groups::GroupCause;
 pub use self::scope::Scope;
+pub use self::stored::follow_up;
 
-/// Clients with the same problem that get a finding each.
+/// Clients with the same problem that get a finding each. As many remarks, readers and writers are shown.
 const MAX_ALIKE: usize = 5;
-/// Only the latest remarks are kept, so that they do not bury the findings.
-const MAX_REMARKS: usize = 5;
 
 /// The conclusions about one [`Scope`].
 #[derive(Debug, Default)]
 pub struct Examination {
     /// Those that [count](Severity::counts): first the outages, then the other problems, then the notes.
     pub findings: Vec<Finding>,
-    /// The others.
+    /// What is past, and mere facts.
     pub remarks: Vec<Finding>,
-    /// Whether there are findings outside the scope.
-    pub has_others: bool,
+    /// The findings outside the scope. A client that cannot connect names no group or topic, so they may hold the cause.
+    pub others: Vec<Finding>,
 }
 
 pub fn examine(reports: &[Report], scope: &Scope) -> Examination {
     let (findings, mut remarks): (Vec<_>, Vec<_>) =
         (apply_rules(reports).into_iter()).partition(|it| it.severity.counts());
     let mut told = BTreeSet::from_iter(findings.iter().map(|it| (it.cause, it.about.clone())));
-    let is_problem = |it: &Finding| it.severity == Severity::Problem && scope.includes(it, reports);
-    let wants_usual = !scope.is_everything() && !findings.iter().any(is_problem);
     remarks.retain(|remark| {
-        (remark.severity != Severity::Usual || wants_usual)
-            && scope.includes(remark, reports)
+        (remark.symptom == Symptom::NoConnection || scope.includes(remark, reports))
             && !findings.iter().any(|finding| explains(finding, remark))
     });
-    remarks.sort_by_key(|it| (it.severity, it.age_ms));
+    remarks.sort_by_key(|remark| {
+        let coordinated = remark
+            .about
+            .topic
+            .as_deref()
+            .and_then(outages::coordinated_by);
+        (remark.severity, remark.age_ms, coordinated)
+    });
     remarks.retain(|it| told.insert((it.cause, it.about.clone())));
-    remarks.truncate(MAX_REMARKS);
+    // One lost broker leaves every topic with a replica out of sync.
+    let mut is_first = true;
+    remarks.retain(|remark| !remark.cause.is_outage() || std::mem::take(&mut is_first));
+    remarks.truncate(MAX_ALIKE);
     let (findings, others): (Vec<_>, Vec<_>) =
         (without_crowds(&findings).into_iter()).partition(|it| scope.includes(it, reports));
     Examination {
         findings: outages::put_first(findings),
         remarks,
-        has_others: !others.is_empty(),
+        others: outages::put_first(others),
     }
+}
+
+/// Whether the rules had all that they need from these brokers. Earlier releases and full reports leave things out.
+pub fn is_thorough(reports: &[Report]) -> bool {
+    reports.iter().all(|report| {
+        let mut groups = report.groups.groups.iter();
+        let mut logs = report
+            .traffic
+            .iter()
+            .flat_map(|traffic| &traffic.logs)
+            .flat_map(|logs| &logs.partitions);
+        report.outages.is_some()
+            && logs.all(|log| log.ends.is_some())
+            && groups.all(|group| {
+                group
+                    .details
+                    .as_ref()
+                    .is_some_and(|details| details.has_all_commits)
+            })
+    })
 }
 
 fn apply_rules(reports: &[Report]) -> Vec<Finding> {
@@ -91,13 +120,9 @@ fn apply_rules(reports: &[Report]) -> Vec<Finding> {
 
 /// Whether `remark` is probably an effect of `finding`, and would only point to a wrong cause.
 fn explains(finding: &Finding, remark: &Finding) -> bool {
-    let is_same = |one: &Option<String>, other| one.is_some() && one == other;
-    let is_of_group = is_same(&finding.about.group, &remark.about.group);
-    match remark.severity {
-        Severity::Usual => is_of_group || is_same(&finding.about.topic, &remark.about.topic),
-        Severity::Doubtful => is_of_group && finding.severity == Severity::Problem,
-        _ => false,
-    }
+    (finding.severity, remark.severity) == (Severity::Problem, Severity::Fact)
+        && finding.about.group.is_some()
+        && finding.about.group == remark.about.group
 }
 
 /// Of many clients with the same problem and remedy, the last that is named stands for the rest.

@@ -1,8 +1,14 @@
 //! What is wrong with the cluster itself. These findings come from the metadata, so they need no client to have failed.
 
-use highwater_diagnosis::outages::{GROUPS_TOPIC, NO_CONTROLLER, TopicOutage, Trouble};
-use highwater_diagnosis::text::shell_word;
-use highwater_diagnosis::{About, Report};
+use std::collections::BTreeSet;
+
+use highwater_cluster::topic_name::{
+    GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
+};
+use highwater_diagnosis::outages::{NO_CONTROLLER, TopicOutage, Trouble};
+use highwater_diagnosis::text::{quoted, shell_word};
+use highwater_diagnosis::{About, Event, Report, What};
+use kafka_protocol::ResponseError;
 
 use crate::words::{counted, listed};
 use crate::{Cause, Finding, MAX_ALIKE, Severity, Symptom};
@@ -24,7 +30,7 @@ pub(crate) fn findings(reports: &[Report], known: &[Finding]) -> Vec<Finding> {
     };
     let topics = of_topics(reports)
         .iter()
-        .filter_map(of_topic)
+        .filter_map(|outage| of_topic(reports, outage))
         .filter(is_new);
     no_controller(reports).into_iter().chain(topics).collect()
 }
@@ -73,14 +79,54 @@ fn no_controller(reports: &[Report]) -> Option<Finding> {
 /// The clients that need `topic`, if it is that of a coordinator.
 pub(crate) fn coordinated_by(topic: &str) -> Option<&'static str> {
     match topic {
-        GROUPS_TOPIC => Some("the groups"),
-        "__transaction_state" => Some("the transactional producers"),
-        "__share_group_state" => Some("the share groups"),
+        GROUP_METADATA_TOPIC => Some("the groups"),
+        TRANSACTION_STATE_TOPIC => Some("the transactional producers"),
+        SHARE_GROUP_STATE_TOPIC => Some("the share groups"),
         _ => None,
     }
 }
 
-fn of_topic(outage: &TopicOutage) -> Option<Finding> {
+/// Who needs the partitions of `outage`, with the groups and clients that are known to use its topic.
+fn affected(reports: &[Report], outage: &TopicOutage) -> String {
+    if let Some(clients) = coordinated_by(&outage.topic) {
+        return format!("{clients} that these partitions store");
+    }
+    let groups = reports.iter().flat_map(|report| &report.groups.groups);
+    let groups = groups.filter(|group| group.topics.contains(&outage.topic));
+    let events = reports.iter().flat_map(|report| &report.events);
+    let failing = events.filter(|event| {
+        matches!(event.what, What::KeepsFailing { .. })
+            && event.about.topic.as_ref() == Some(&outage.topic)
+    });
+    let names = BTreeSet::from_iter(
+        groups
+            .map(|group| format!("group {}", quoted(&group.id)))
+            .chain(failing.map(Event::who)),
+    );
+    let all = "the producers and consumers of these partitions";
+    if names.is_empty() {
+        all.to_owned()
+    } else {
+        format!("{all}, such as {}", listed(names))
+    }
+}
+
+/// Whether another finding names the cause of a lasting `error`: an outage, or a topic that cannot be created.
+pub(crate) fn explain(reports: &[Report], event: &Event, error: ResponseError) -> bool {
+    let noticed = of_topics(reports)
+        .iter()
+        .filter(|outage| outage.trouble != Trouble::UnderReplicated);
+    let uncreatable = reports.iter().flat_map(|report| report.uncreatable.keys());
+    let mut topics = noticed.map(|outage| &outage.topic).chain(uncreatable);
+    error.is_retriable()
+        && topics.any(|topic| {
+            event.about.topic.as_ref() == Some(topic)
+                || (error == ResponseError::CoordinatorNotAvailable
+                    && coordinated_by(topic).is_some())
+        })
+}
+
+fn of_topic(reports: &[Report], outage: &TopicOutage) -> Option<Finding> {
     let (missing, topic) = (outage.missing_brokers(), shell_word(&outage.topic));
     let coordinated = coordinated_by(&outage.topic);
     let (symptom, cause, effect, change) = match outage.trouble {
@@ -112,17 +158,23 @@ fn of_topic(outage: &TopicOutage) -> Option<Finding> {
                  fewer copies. This shows what is left: highwater topics describe {topic} --under-min-isr-partitions"
             ),
         ),
-        Trouble::SilentLeader | Trouble::UnderReplicated => return None,
+        Trouble::UnderReplicated => (
+            Symptom::WritesFail,
+            Cause::TooFewReplicas,
+            "Enough replicas are left.",
+            String::new(),
+        ),
+        Trouble::SilentLeader => return None,
     };
     Some(Finding {
-        severity: Severity::Problem,
+        severity: match outage.trouble {
+            Trouble::UnderReplicated => Severity::Fact,
+            _ => Severity::Problem,
+        },
         symptom,
         cause,
         about: About::topic(&outage.topic),
-        who: match coordinated {
-            Some(clients) => format!("{clients} that these partitions store"),
-            None => "the producers and consumers of these partitions".to_owned(),
-        },
+        who: affected(reports, outage),
         observed: format!("{outage} {effect}"),
         change,
         age_ms: 0,
@@ -177,7 +229,9 @@ mod tests {
             count: 1,
             min_isr: 1,
             missing: [2].into(),
-            group: group.filter(|_| topic == GROUPS_TOPIC).map(str::to_owned),
+            group: group
+                .filter(|_| topic == GROUP_METADATA_TOPIC)
+                .map(str::to_owned),
         });
         let outages = Outages {
             metadata_offset,
@@ -207,8 +261,14 @@ mod tests {
 
     #[test]
     fn a_group_is_affected_only_by_its_own_coordinator() {
-        let with = |stored| named(&[leaderless(1, &[GROUPS_TOPIC], stored)], Some("g"), None);
-        assert_eq!(with(Some("g")), [GROUPS_TOPIC]);
+        let with = |stored| {
+            named(
+                &[leaderless(1, &[GROUP_METADATA_TOPIC], stored)],
+                Some("g"),
+                None,
+            )
+        };
+        assert_eq!(with(Some("g")), [GROUP_METADATA_TOPIC]);
         assert!(with(None).is_empty());
     }
 
@@ -228,8 +288,11 @@ mod tests {
 
     #[test]
     fn a_caller_learns_only_of_its_own_topics_and_groups() {
-        for (group, expected) in [("own", &[GROUPS_TOPIC, "own"][..]), ("secret", &["own"])] {
-            let mut report = leaderless(1, &[GROUPS_TOPIC, "own", "secret"], Some(group));
+        for (group, expected) in [
+            ("own", &[GROUP_METADATA_TOPIC, "own"][..]),
+            ("secret", &["own"]),
+        ] {
+            let mut report = leaderless(1, &[GROUP_METADATA_TOPIC, "own", "secret"], Some(group));
             report.restrict(&Viewer {
                 user: "User:alice",
                 may_describe: &|resource| {

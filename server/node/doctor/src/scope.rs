@@ -1,6 +1,7 @@
 //! Selects the findings that concern a group or a topic.
 
-use highwater_diagnosis::outages::{GROUPS_TOPIC, Trouble};
+use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
+use highwater_diagnosis::outages::Trouble;
 use highwater_diagnosis::text::clip;
 use highwater_diagnosis::{Query, Report};
 use serde::Deserialize;
@@ -24,8 +25,7 @@ impl Scope {
             topic: self.topic.clone(),
             reads_masks: true,
             reads_keyed_masks: true,
-            with_clients: false,
-            only_outages_of: None,
+            ..Query::default()
         }
     }
 
@@ -49,9 +49,10 @@ impl Scope {
         if finding.cause.is_outage() {
             match finding.about.topic.as_deref() {
                 None => return true,
-                Some(GROUPS_TOPIC) if self.group.is_some() => {
+                Some(GROUP_METADATA_TOPIC) if self.group.is_some() => {
                     return outages::of_topics(reports).iter().any(|outage| {
                         outage.group == self.group
+                            && outage.trouble != Trouble::UnderReplicated
                             && (outage.trouble == Trouble::NoLeader)
                                 == (finding.cause == Cause::NoLeader)
                     });

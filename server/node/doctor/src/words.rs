@@ -4,6 +4,9 @@ use highwater_diagnosis::Client;
 pub(crate) use highwater_diagnosis::text::counted;
 use highwater_diagnosis::text::{duration, quoted};
 
+/// How many names a sentence lists, and how many groups and topics the facts show.
+pub(crate) const MAX_LISTED: usize = 8;
+
 /// `just now`, or such as `9 s ago`.
 pub(crate) fn ago(age_ms: u64) -> String {
     match age_ms {
@@ -19,7 +22,6 @@ pub(crate) fn client_or(client: Option<&Client>, unknown: &str) -> String {
 
 /// The first few of `items`, and the number of the others.
 pub(crate) fn listed(items: impl IntoIterator<Item = impl ToString>) -> String {
-    const MAX_LISTED: usize = 8;
     let mut items = items.into_iter();
     let first = items.by_ref().take(MAX_LISTED).map(|it| it.to_string());
     let first = Vec::from_iter(first).join(", ");

@@ -12,6 +12,10 @@ use crate::text::{api_name, clip, quoted};
 
 /// For so long an event is a problem, unless a report shows that its cause has gone.
 pub const RECENT_MS: u64 = 60_000;
+/// For so long an event is remembered.
+pub const KEPT_MS: u64 = 15 * 60_000;
+/// What goes on for so long is no failover, rebalance or brief series of retries.
+pub const LASTING_MS: u64 = 30_000;
 /// The principal of a client that has not logged in.
 pub(crate) const ANONYMOUS: &str = "User:ANONYMOUS";
 
@@ -137,6 +141,11 @@ pub enum What {
     Group(GroupEvent),
     /// A request, or an entry of it, was answered with an error code.
     Refused {
+        api_key: i16,
+        code: i16,
+    },
+    /// The client has been getting this error for [`LASTING_MS`] without a pause, and still is.
+    KeepsFailing {
         api_key: i16,
         code: i16,
     },
@@ -266,7 +275,9 @@ impl What {
     pub fn error(&self) -> Option<String> {
         let of_produce = |error: ResponseError| (ApiKey::Produce as i16, error.code());
         let (api_key, code) = match *self {
-            Self::Refused { api_key, code } => (api_key, code),
+            Self::Refused { api_key, code } | Self::KeepsFailing { api_key, code } => {
+                (api_key, code)
+            }
             Self::BadBatch(Limit::Size { .. }) => of_produce(ResponseError::MessageTooLarge),
             Self::BadBatch(Limit::Key) => of_produce(ResponseError::InvalidRecord),
             Self::BadBatch(Limit::Timestamp { .. }) => of_produce(ResponseError::InvalidTimestamp),

@@ -18,11 +18,15 @@ pub mod outages;
 mod recent;
 mod refusal;
 mod report;
+pub mod samples;
+pub mod stored;
 pub mod text;
 pub mod traffic;
 pub mod transport;
 
-pub use event::{About, Address, Client, Denial, Event, Limit, RECENT_MS, Rejection, What};
+pub use event::{
+    About, Address, Client, Denial, Event, KEPT_MS, LASTING_MS, Limit, RECENT_MS, Rejection, What,
+};
 pub use mask::MaskKey;
 pub use recent::Recent;
 pub use refusal::Attention;

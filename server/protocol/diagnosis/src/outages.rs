@@ -9,9 +9,6 @@ use crate::report::{Resource, Viewer};
 use crate::text::quoted;
 use crate::transport::known_items;
 
-/// The topic whose leaders coordinate the groups.
-pub const GROUPS_TOPIC: &str = "__consumer_offsets";
-
 /// What the lack of a controller means, in the words that follow the nodes that lack one.
 pub const NO_CONTROLLER: &str = "cannot reach an active controller: the quorum has no majority, or the network is cut. \
                                  Meanwhile no leader, ISR or topic can change, and the metadata may be stale.";
@@ -23,6 +20,8 @@ pub struct Outages {
     pub metadata_offset: i64,
     /// The node has not heard from an active controller for longer than a controller may be silent.
     pub lacks_controller: bool,
+    /// How long ago it last heard from one. `None` if never, and from a broker of 0.1.25.
+    pub silence_ms: Option<u64>,
     /// The controllers that vote.
     pub voters: Vec<i32>,
     /// If there is no room for all, those that the query names and the worst.

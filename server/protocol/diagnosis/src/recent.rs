@@ -5,14 +5,17 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 use std::mem::discriminant;
 
-use crate::event::{About, Client, Event, RECENT_MS, What};
+use crate::event::{About, Client, Event, KEPT_MS, LASTING_MS, RECENT_MS, What};
 use crate::text::clip;
 
 /// Different events that are kept: so many problems, and so many of healthy clients. Each has at most 2 KiB of text.
 const CAPACITY: usize = 1024;
-const KEPT_MS: u64 = 15 * 60_000;
 /// The least time between two log lines about the same event.
 const LOG_INTERVAL_MS: u64 = 10_000;
+/// The streaks that are followed at once. One that goes on is never displaced, or in a large outage none would last.
+const MAX_STREAKS: usize = 256;
+/// A longer pause ends a streak. Clients back off for up to 10 s.
+const STREAK_PAUSE_MS: u64 = 12_000;
 
 type Key = (Client, About, What);
 
@@ -26,12 +29,31 @@ struct Occurrences {
     next_log_ms: u64,
 }
 
+impl Occurrences {
+    fn has_paused(&self, pause_ms: u64, now_ms: u64) -> bool {
+        now_ms > self.last_ms + pause_ms
+    }
+
+    /// The count begins again after `pause_ms` without an occurrence.
+    fn add(&mut self, detail: &str, connection_id: u64, pause_ms: u64, now_ms: u64) {
+        if self.count == 0 || self.has_paused(pause_ms, now_ms) {
+            (self.count, self.first_ms) = (0, now_ms);
+        }
+        self.count += 1;
+        self.last_ms = now_ms;
+        self.connection_id = connection_id;
+        self.detail = clip(detail);
+    }
+}
+
 /// Times are milliseconds of a monotonic clock.
 #[derive(Debug, Default)]
 pub struct Recent {
     problems: BTreeMap<Key, Occurrences>,
     /// Apart, so that no number of healthy clients displaces a problem.
     routine: BTreeMap<Key, Occurrences>,
+    /// The errors that may become [`What::KeepsFailing`].
+    streaks: BTreeMap<Key, Occurrences>,
 }
 
 impl Recent {
@@ -45,6 +67,21 @@ impl Recent {
         connection_id: u64,
         now_ms: u64,
     ) -> Option<u64> {
+        match key.2 {
+            What::KeepsFailing { .. } => {
+                self.extend_streak(key, detail, connection_id, now_ms);
+                return None;
+            }
+            What::Refused { api_key, code } => {
+                let streak = (
+                    key.0.clone(),
+                    key.1.clone(),
+                    What::KeepsFailing { api_key, code },
+                );
+                self.extend_streak(streak, detail, connection_id, now_ms);
+            }
+            _ => {}
+        }
         let events = if key.2.is_routine() {
             &mut self.routine
         } else {
@@ -54,22 +91,33 @@ impl Recent {
             make_room(events, now_ms);
         }
         let seen = events.entry(key).or_default();
-        if seen.count == 0 || now_ms > seen.last_ms + RECENT_MS {
-            (seen.count, seen.first_ms) = (0, now_ms);
-        }
-        seen.count += 1;
-        seen.last_ms = now_ms;
-        seen.connection_id = connection_id;
-        seen.detail = clip(detail);
+        seen.add(detail, connection_id, RECENT_MS, now_ms);
         (now_ms >= seen.next_log_ms).then(|| {
             seen.next_log_ms = now_ms + LOG_INTERVAL_MS;
             seen.count
         })
     }
 
+    fn extend_streak(&mut self, key: Key, detail: &str, connection_id: u64, now_ms: u64) {
+        if self.streaks.len() == MAX_STREAKS && !self.streaks.contains_key(&key) {
+            self.streaks
+                .retain(|_, seen| !seen.has_paused(STREAK_PAUSE_MS, now_ms));
+            if self.streaks.len() == MAX_STREAKS {
+                return;
+            }
+        }
+        self.streaks
+            .entry(key)
+            .or_default()
+            .add(detail, connection_id, STREAK_PAUSE_MS, now_ms);
+    }
+
     /// `is_open` says whether the connection with an id is open.
     pub fn events(&self, now_ms: u64, is_open: &dyn Fn(u64) -> bool) -> Vec<Event> {
-        let all = self.problems.iter().chain(&self.routine);
+        let lasting = self.streaks.iter().filter(|(_, seen)| {
+            seen.last_ms >= seen.first_ms + LASTING_MS && !seen.has_paused(STREAK_PAUSE_MS, now_ms)
+        });
+        let all = self.problems.iter().chain(&self.routine).chain(lasting);
         let events = all.map(|((client, about, what), seen)| Event {
             client: Some(client.clone()),
             about: about.clone(),

@@ -6,9 +6,11 @@ use kafka_protocol::messages::ApiKey;
 /// What a broker does about an error that it answers with, besides counting it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Attention {
-    /// It is a step of the protocol, or a retry cures it.
+    /// It is a step of the protocol, which healthy clients may take all the time.
     None,
-    /// A retry may cure it, but it is a problem if it lasts.
+    /// Healthy clients get it for a moment, so it is reported only if it lasts.
+    RecordIfLasting,
+    /// A retry may succeed, but the state of the topic tells at once whether it will.
     Record,
     /// No retry cures it.
     RecordAndLog,
@@ -20,27 +22,27 @@ impl Attention {
         let api = ApiKey::try_from(api_key).ok();
         let is_commit = matches!(api, Some(ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit));
         match error {
+            Error::RebalanceInProgress if !is_commit => Self::None,
             Error::UnknownMemberId
             | Error::IllegalGeneration
-            | Error::RebalanceInProgress
             | Error::StaleMemberEpoch
             | Error::FencedMemberEpoch
                 if !is_commit =>
             {
-                Self::None
+                Self::RecordIfLasting
             }
+            Error::ConcurrentTransactions => Self::RecordIfLasting,
             Error::UnsupportedVersion if api == Some(ApiKey::ApiVersions) => Self::None,
             // Clients find out a group's protocol by asking for one after the other.
             Error::GroupIdNotFound if is_group_description(api_key) => Self::None,
-            Error::MemberIdRequired
-            | Error::ConcurrentTransactions
-            | Error::OperationNotAttempted
-            | Error::RebootstrapRequired => Self::None,
+            Error::MemberIdRequired | Error::OperationNotAttempted | Error::RebootstrapRequired => {
+                Self::None
+            }
             Error::UnknownTopicOrPartition
             | Error::NotEnoughReplicas
             | Error::NotEnoughReplicasAfterAppend => Self::Record,
             Error::CorruptMessage => Self::RecordAndLog,
-            _ if error.is_retriable() => Self::None,
+            _ if error.is_retriable() => Self::RecordIfLasting,
             _ => Self::RecordAndLog,
         }
     }

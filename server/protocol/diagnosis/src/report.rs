@@ -8,6 +8,7 @@ use crate::event::{ANONYMOUS, About, Client, Event, RECENT_MS, What};
 use crate::groups::GroupsReport;
 use crate::mask::MaskKey;
 use crate::outages::Outages;
+use crate::stored::Stored;
 use crate::text::is_clipped;
 use crate::traffic::Traffic;
 use crate::transport::known_items;
@@ -44,6 +45,9 @@ pub struct Report {
     pub uncreatable: BTreeMap<String, String>,
     /// `None` from a broker of release 0.1.24 or earlier.
     pub outages: Option<Outages>,
+    /// The answers to [`Query::places`](crate::Query::places).
+    #[serde(deserialize_with = "known_items")]
+    pub stored: Vec<Stored>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::samples::Sample;
 use crate::transport::known_items;
 use crate::{Client, Resource, Viewer};
 
@@ -116,7 +117,7 @@ pub struct TopicLogs {
     pub partitions: Vec<LogRange>,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LogRange {
     pub partition: i32,
@@ -131,6 +132,8 @@ pub struct LogRange {
     /// Whether a transaction was aborted near the end. Known only if somebody reads it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_aborts: bool,
+    /// Earlier values of `stable_end`. `None` from a broker of 0.1.25 or earlier.
+    pub ends: Option<Vec<Sample>>,
 }
 
 impl Traffic {

@@ -11,6 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
 use crate::report::Report;
+use crate::stored::Place;
 
 /// Far above the tags of Apache Kafka, which counts from 0.
 const TAG: i32 = 10_075;
@@ -35,6 +36,19 @@ pub struct Query {
     pub with_clients: bool,
     /// Asks for nothing but the outages of the quorum and of these topics, which is cheap enough to repeat.
     pub only_outages_of: Option<BTreeSet<String>>,
+    /// Also asks what is stored at those of these places that the broker leads. A broker of 0.1.25 does not say.
+    pub places: Vec<Place>,
+}
+
+impl Query {
+    /// Asks only for the state of the quorum, and for what is stored at `places`.
+    pub fn brief(places: Vec<Place>) -> Self {
+        Self {
+            only_outages_of: Some(BTreeSet::new()),
+            places,
+            ..Self::default()
+        }
+    }
 }
 
 /// Why a response has no report.

@@ -130,9 +130,14 @@ impl RequestContext {
     pub fn refuse_as(&self, what: What, error: ResponseError, about: About, reason: &str) {
         self.count_quietly(error);
         let attention = Attention::of(self.api_key, error);
-        if attention == Attention::None {
-            return;
-        }
+        let what = match attention {
+            Attention::None => return,
+            Attention::RecordIfLasting => What::KeepsFailing {
+                api_key: self.api_key,
+                code: error.code(),
+            },
+            Attention::Record | Attention::RecordAndLog => what,
+        };
         // The reason of an administrative request may quote what takes more than Describe to see, such as a setting.
         // That against a new topic or partition quotes only the request.
         let creates = [ApiKey::CreateTopics as i16, ApiKey::CreatePartitions as i16];

@@ -37,12 +37,28 @@ impl Authorizer {
         let mask_key = (oldest.filter(|_| query.reads_keyed_masks))
             .map(|broker| MaskKey::new(broker.incarnation_id.as_bytes()));
         drop(image);
+        report
+            .stored
+            .retain(|stored| self.may_read(ctx, &stored.place.topic));
         report.restrict(&Viewer {
             user: ctx.session.principal(),
             may_describe: &may_describe,
             reads_masks: query.reads_masks,
             mask_key: mask_key.as_ref(),
         });
+    }
+
+    /// Whether this client may learn what the records of `topic` are like. Nothing is logged.
+    #[doc(hidden)]
+    pub fn may_read(&self, ctx: &RequestContext, topic: &str) -> bool {
+        self.0.as_ref().is_none_or(|enabled| {
+            enabled.allows(
+                ctx,
+                Operation::Read,
+                Resource::Topic(topic).type_and_name(),
+                Logged::No,
+            )
+        })
     }
 
     /// Whether the present ACLs would lead to a recorded denial again.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use highwater_diagnosis::Query;
 use highwater_diagnosis::groups::{
-    Awaited, Commit, GroupDetails, Member as MemberDetails, TopicPartitions, member_key,
+    Awaited, GroupDetails, Member as MemberDetails, TopicPartitions, member_key,
 };
 use highwater_diagnosis::text::clip;
 use highwater_replication::cluster::ClusterImage;
@@ -131,12 +131,13 @@ impl GroupShard {
         // After a failover, members need a moment to find this coordinator.
         let known_for_ms = now.monotonic_ms.abs_diff(self.loaded_at_ms);
         details.state_age_ms = details.state_age_ms.min(known_for_ms);
-        let age_ms = |at_ms| u64::try_from(now.wall_ms.saturating_sub(at_ms)).unwrap_or(0);
         let unchanged_ms = |topic: &str, partition: i32| {
             let committed = classic?.offsets.get(topic)?.get(&partition)?;
-            Some(age_ms(
-                self.standstills.since_ms(id, topic, partition, committed),
-            ))
+            Some(
+                self.commit_samples
+                    .report(id, topic, partition, committed, now.wall_ms)
+                    .unchanged_ms,
+            )
         };
         for member in &mut details.members {
             let ages = member.owned.iter().flat_map(|owned| {
@@ -148,17 +149,10 @@ impl GroupShard {
         shorten(&mut details.unowned);
         let offsets = classic.into_iter().flat_map(|group| &group.offsets);
         let mut commits = offsets.flat_map(|(topic, partitions)| {
-            partitions
-                .iter()
-                .map(move |(&partition, committed)| Commit {
-                    topic: topic.to_string(),
-                    partition,
-                    offset: committed.offset,
-                    age_ms: age_ms(committed.commit_timestamp_ms),
-                    unchanged_ms: age_ms(
-                        self.standstills.since_ms(id, topic, partition, committed),
-                    ),
-                })
+            partitions.iter().map(move |(&partition, committed)| {
+                self.commit_samples
+                    .report(id, topic, partition, committed, now.wall_ms)
+            })
         });
         details.commits = commits.by_ref().take(MAX_COMMITS).collect();
         details.progress_age_ms = details.commits.iter().map(|it| it.unchanged_ms).min();

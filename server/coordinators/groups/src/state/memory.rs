@@ -46,7 +46,7 @@ fn listed_bytes(protocols: &[MemberProtocol], texts: [&str; 2]) -> usize {
 
 impl GroupShard {
     pub(crate) fn count(&self) -> Count {
-        let mut count = Count::default();
+        let mut count = Count::new(self.commit_samples.bytes(), 0);
         let committed = self.groups.iter().map(|(id, group)| (id, &group.offsets));
         for (id, offsets) in committed.chain(self.pending.in_transactions()) {
             count.held += GROUP_BYTES + id.len();

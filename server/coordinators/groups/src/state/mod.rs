@@ -13,6 +13,7 @@
 mod admin;
 mod change;
 mod cluster;
+mod commit_samples;
 mod consumer;
 mod control;
 mod details;
@@ -33,7 +34,6 @@ mod replies;
 mod report;
 mod shard;
 mod share;
-mod standstills;
 mod streams;
 mod sync;
 mod timers;

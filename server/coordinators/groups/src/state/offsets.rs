@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use highwater_coordinator::Growth;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
@@ -70,8 +71,6 @@ impl GroupShard {
         if let Err(error) = validated.and_then(|()| self.validate_size(request, false)) {
             return effects.refuse(token, error);
         }
-        let group = self.groups.get(&request.group_id);
-        self.standstills.on_commit(group, request, now.wall_ms);
         let (outcome, records) = self.begin_commit(request, false, token, now);
         effects.apply_uncopied(records, Some(token));
         (outcome, effects)
@@ -129,6 +128,10 @@ impl GroupShard {
         token: ReplyToken,
         now: Now,
     ) -> (CommitOutcome, Vec<GroupRecord>) {
+        let (group, budget) = (self.groups.get(&request.group_id), self.charge.budget());
+        let has_room = || budget.is_none_or(|budget| budget.account.has_room(0, Growth::New));
+        self.commit_samples
+            .on_commit(group, request, has_room, now.wall_ms);
         let mut partitions = Vec::with_capacity(request.offsets.len());
         let max_bytes = self.config.offset_metadata_max_bytes;
         let mut records = Vec::with_capacity(request.offsets.len());

@@ -9,6 +9,7 @@ use highwater_diagnosis::groups::History;
 use kafka_protocol::ResponseError;
 
 use super::cluster::SharedCluster;
+use super::commit_samples::CommitSamples;
 use super::consumer::{ConsumerGroup, Sessions, StoredGroup, TopicHashes};
 use super::effects::{AfterAppend, Effects, Step};
 use super::group::Group;
@@ -16,7 +17,6 @@ use super::memory::Refused;
 use super::pending::PendingOffsets;
 use super::replies::{GroupReply, ReplyToken};
 use super::share::ShareGroups;
-use super::standstills::Standstills;
 use super::streams::StreamsCommon;
 use super::timers::{Now, TimerKey, TimerQueue};
 use crate::ids::{GroupId, GroupType};
@@ -51,7 +51,7 @@ pub struct GroupShard {
     pub(crate) charge: Charge,
     pub(super) refused: Refused,
     pub(crate) history: History,
-    pub(super) standstills: Standstills,
+    pub(super) commit_samples: CommitSamples,
     /// When the history begins, on the monotonic clock.
     pub(super) loaded_at_ms: i64,
 }
@@ -79,7 +79,7 @@ impl GroupShard {
             charge: Charge::default(),
             refused: Refused::new(),
             history: History::default(),
-            standstills: Standstills::default(),
+            commit_samples: CommitSamples::default(),
             loaded_at_ms: 0,
         }
     }

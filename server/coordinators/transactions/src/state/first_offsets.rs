@@ -56,6 +56,11 @@ impl VerificationSwitch {
 pub(super) struct FirstOffsets(BTreeMap<TopicPartition, (u64, AtomicI64)>);
 
 impl FirstOffsets {
+    /// The memory of the tree, whose nodes have room for eleven entries and are at least half full.
+    pub(super) fn bytes(&self) -> usize {
+        self.0.len().div_ceil(6) * 11 * size_of::<(TopicPartition, (u64, AtomicI64))>()
+    }
+
     /// Notes that the metadata is about to change from `current` to `next`.
     pub(super) fn on_write(
         &mut self,

@@ -390,6 +390,7 @@ impl StateMachine for TransactionShard {
         for (id, entry) in &self.entries {
             let open = (entry.metadata.iter().map(|it| &it.partitions)).find(|it| !it.is_empty());
             count.held += ENTRY_BYTES + id.len() + open.map_or(0, weigh);
+            count.held += entry.first_offsets.bytes();
             // Reserve one marker per open transaction, because each may always have one in flight.
             count.copies += ID_COPIES * id.len() + open.map_or(0, |_| MARKER_BYTES);
         }

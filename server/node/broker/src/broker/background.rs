@@ -124,6 +124,17 @@ impl Background {
         );
     }
 
+    /// Starts the task that samples the ends of the logs for the doctor.
+    pub(super) fn start_sampling(&mut self, broker: &Broker) {
+        let records = Arc::downgrade(&broker.parts.records);
+        let period = millis(highwater_diagnosis::samples::PERIOD_MS);
+        self.every("samples", period, period, move |replicas| {
+            if let Some(records) = records.upgrade() {
+                records.readers.sample(replicas);
+            }
+        });
+    }
+
     /// Begins compaction, with rests of `log.cleaner.backoff.ms` as it is at the time.
     pub(super) fn start_cleaner(
         &mut self,

@@ -132,7 +132,7 @@ pub(super) fn components(
         authorizer: authorizer.clone(),
         replicas: Arc::clone(&replicas),
         fetch_sessions: fetch_sessions.clone(),
-        readers: highwater_records::Readers::default(),
+        readers: highwater_records::Readers::new(memory),
         fetch_max_bytes: current.fetch_max_bytes,
         controller: controller.clone(),
         verifier: Arc::clone(&verifier),

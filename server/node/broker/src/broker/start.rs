@@ -253,6 +253,7 @@ impl RunningBroker {
         broker.enter(Stage::CreatingTopics);
         let mut background = Background::start(&broker.replicas, current);
         background.start_watching_memory(broker);
+        background.start_sampling(broker);
         background.start_cleaner(&broker.config, broker.controller.publisher());
         self.background = Some(background);
         Ok(())

@@ -1,10 +1,12 @@
 //! Gathers this broker's report for `highwater doctor` and the console.
 
 mod groups;
+mod reasons;
 mod topics;
 
 use std::sync::Arc;
 
+use highwater_diagnosis::stored::MAX_PLACES;
 use highwater_diagnosis::{Address, Client, Event, Query, Report, What};
 use highwater_network::RequestContext;
 use highwater_quotas::{Allowance, QuotaKind};
@@ -35,6 +37,13 @@ impl<'a> Reporter<'a> {
         };
         report.broker = broker.controller.broker_id().0;
         report.outages = Some(outages);
+        for place in query.places.iter().take(MAX_PLACES) {
+            if broker.authorizer.may_read(ctx, &place.topic) {
+                report
+                    .stored
+                    .extend(broker.parts.records.stored_at(place).await);
+            }
+        }
         (broker.authorizer).restrict(ctx, &mut report, query);
         report
     }
@@ -48,6 +57,9 @@ impl<'a> Reporter<'a> {
         for event in &mut report.events {
             if is_throttled_now(broker, event) {
                 event.age_ms = 0;
+            }
+            if event.detail.is_empty() {
+                event.detail = reasons::of(broker, &image, event).unwrap_or_default();
             }
         }
         (report.groups, report.traffic) = groups::report(broker, query).await;
@@ -86,7 +98,9 @@ fn still_holds(broker: &Broker, image: &ClusterImage, event: &Event) -> bool {
             (active.and_then(|active| active.end_point(listener)))
                 .is_some_and(|now| Address::new(&now.host, now.port.into()) == *address)
         }
-        What::Refused { api_key, code } if *api_key == ApiKey::CreateTopics as i16 => {
+        What::Refused { api_key, code } | What::KeepsFailing { api_key, code }
+            if *api_key == ApiKey::CreateTopics as i16 =>
+        {
             let exists =
                 (event.about.topic.as_deref()).is_some_and(|name| image.topic(name).is_some());
             exists == (*code == ResponseError::TopicAlreadyExists.code())

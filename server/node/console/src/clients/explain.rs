@@ -1,7 +1,7 @@
 //! What the doctor says of a group, as text for the test cluster.
 
 use highwater_diagnosis::Report;
-use highwater_doctor::{Scope, examine, facts};
+use highwater_doctor::{Scope, Section, examine, facts};
 
 use super::reports;
 use crate::Console;
@@ -22,12 +22,13 @@ impl Console {
                 ..scope.clone()
             };
             let examination = examine(reports, &of_group);
-            let conclusions = examination.findings.iter().chain(&examination.remarks);
+            let conclusions = examination
+                .findings
+                .iter()
+                .chain(&examination.remarks)
+                .chain(&examination.others);
             let mut lines = Vec::from_iter(conclusions.map(|it| it.sentence()));
-            for section in facts(reports, &scope) {
-                lines.push(section.title);
-                lines.extend(section.lines.iter().map(|line| format!("  {line}")));
-            }
+            lines.extend(facts(reports, &scope).iter().flat_map(Section::text));
             lines
         };
         let lines = match reports::diagnosed(&self.0, query, None, lines).await {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use highwater_authorizer::Resource;
 use highwater_diagnosis::text::clip;
 use highwater_diagnosis::{ConnectedClient, Query, Report};
-use highwater_doctor::{Cause, Examination, Finding, Scope, Severity, examine, facts};
+use highwater_doctor::{Cause, Examination, Finding, Scope, Section, Severity, examine, facts};
 use kafka_protocol::messages::ApiKey;
 use serde_json::{Value, json};
 
@@ -28,7 +28,7 @@ pub(crate) async fn findings(
 ) -> Result {
     let (query, reader) = (scope.query(), reader.ok());
     let rules = move |reports: &[Report]| (examine(reports, &scope), facts(reports, &scope));
-    let ((examination, facts), all) =
+    let ((examination, mut facts), all) =
         reports::diagnosed(node.console, query, reader.as_ref(), rules).await?;
     let Examination {
         mut findings,
@@ -36,7 +36,13 @@ pub(crate) async fn findings(
         ..
     } = examination;
     if reader.is_some() {
-        findings.extend(remarks);
+        let (seen, past): (Vec<_>, Vec<_>) = remarks
+            .into_iter()
+            .partition(|remark| remark.severity == Severity::Fact);
+        findings.extend(past);
+        if !seen.is_empty() {
+            facts.push(Section::new("Events", seen.iter().map(Finding::sentence)));
+        }
         let mut page = findings_page(&findings, &all, all.restriction());
         page["facts"] = json!(facts);
         return Ok(page);

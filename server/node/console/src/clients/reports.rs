@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use highwater_diagnosis::{Query, Report, transport};
+use highwater_doctor::{Scope, follow_up};
 use highwater_host::{clock, task};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -39,11 +40,44 @@ async fn unrestricted(console: &Shared, query: Query) -> Arc<Reports> {
     }
     last.truncate(MAX_KEPT - 1);
     let health = Health::of(node).await;
+    let mut all = ask(node, &health, &query).await;
+    // Every page polls the findings of all clients, which is not worth reading from the logs.
+    if query.group.is_some() || query.topic.is_some() {
+        add_stored(node, &health, &query, &mut all).await;
+    }
+    let all = Arc::new(all);
+    last.push_front((query, clock::now(), Arc::clone(&all)));
+    all
+}
+
+/// Adds the records at which groups stand.
+async fn add_stored(node: &Caller<'_>, health: &Health, query: &Query, all: &mut Reports) {
+    let scope = Scope {
+        group: query.group.clone(),
+        topic: query.topic.clone(),
+    };
+    let reports = all.reports.clone();
+    let second = match task::spawn_blocking(move || follow_up(&reports, &scope)).await {
+        Ok(Some(query)) => ask(node, health, &query).await,
+        Ok(None) => return,
+        Err(error) => return all.problems.push(error.to_string()),
+    };
+    if let Some(first) = all.reports.first_mut() {
+        first
+            .stored
+            .extend(second.reports.into_iter().flat_map(|report| report.stored));
+    }
+    if all.problems.is_empty() {
+        all.problems = second.problems;
+    }
+}
+
+async fn ask(node: &Caller<'_>, health: &Health, query: &Query) -> Reports {
     let answers = node.active_brokers().map(async |broker| {
         if let Some(reason) = health.no_answer(broker) {
             return Err(Failure::unavailable(reason));
         }
-        let response = node.call(broker, transport::request(&query)).await?;
+        let response = node.call(broker, transport::request(query)).await?;
         transport::report_of(&response)
             .map_err(|reason| Failure::unavailable(format!("Broker {broker}: {reason}.")))
     });
@@ -55,8 +89,6 @@ async fn unrestricted(console: &Shared, query: Query) -> Arc<Reports> {
         }
     }
     all.problems.dedup();
-    let all = Arc::new(all);
-    last.push_front((query, clock::now(), Arc::clone(&all)));
     all
 }
 

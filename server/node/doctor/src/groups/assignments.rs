@@ -9,14 +9,12 @@ use highwater_diagnosis::{About, What};
 use super::GroupCause;
 use super::waits::is_silent;
 use crate::cluster::{Cluster, commit, may_be_same};
-use crate::words::{listed, partition_name, partitions_of};
+use crate::times::{RECENT_MS, SETTLE_MS};
+use crate::words::{partition_name, partitions_of};
 use crate::{Finding, Severity};
 
 /// A cooperative rebalance leaves partitions without a member between its two rounds, for less than this.
 const BETWEEN_ROUNDS_MS: u64 = 5000;
-/// The bounds of the time for which old and new members of a deployment may run side by side.
-const MIN_OVERLAP_MS: u64 = 10_000;
-const MAX_OVERLAP_MS: u64 = 60_000;
 
 /// Whether the members have stayed the same for longer than a step of a deployment takes. Members that started together
 /// are not replacing each other, so the wait grows with the time between the first join and the last change.
@@ -27,7 +25,7 @@ fn is_settled(group: &GroupReport) -> bool {
     let mut joins = changes.filter(|it| it.cause.is_arrival());
     let first = joins.nth_back(group.members.saturating_sub(1));
     let spread_ms = first.map_or(u64::MAX, |first| first.age_ms.saturating_sub(calm_ms));
-    calm_ms >= spread_ms.clamp(MIN_OVERLAP_MS, MAX_OVERLAP_MS)
+    calm_ms >= spread_ms.clamp(SETTLE_MS, RECENT_MS)
 }
 
 pub(super) fn findings(cluster: &Cluster<'_>, group: &GroupReport) -> Vec<Finding> {
@@ -44,13 +42,12 @@ pub(super) fn findings(cluster: &Cluster<'_>, group: &GroupReport) -> Vec<Findin
         details
             .unowned
             .iter()
-            .map(|it| unowned(cluster, group, details, it)),
+            .filter_map(|partitions| unowned(cluster, group, details, partitions)),
     );
-    findings.extend(no_subscription(group, details));
+
     // More partitions do not help a member whose topic is left out, or that waits for those of a dead one.
     if details.unowned.is_empty() && !details.members.iter().any(is_silent) {
         findings.extend(idle(group));
-        findings.extend(mixed(group, details));
     }
     findings
 }
@@ -62,7 +59,7 @@ fn unowned(
     group: &GroupReport,
     details: &GroupDetails,
     unowned: &TopicPartitions,
-) -> Finding {
+) -> Option<Finding> {
     let TopicPartitions { topic, partitions } = unowned;
     let subscriber = details.members.iter().find(|it| it.topics.contains(topic));
     let mut owned = details.members.iter().flat_map(|it| &it.owned);
@@ -94,22 +91,13 @@ fn unowned(
             "Give each application its own group.id. If it is one application, subscribe all members to the same topics, \
              and restart them.",
         )
-    } else if has_reader {
-        (
-            GroupCause::UnownedPartitions,
-            Severity::Doubtful,
-            "A member's client id has fetched there, so a cooperative rebalance probably waits for the previous owner \
-             to poll and give them up. Otherwise they are newer than the metadata of the group's leader.",
-            "Let every member poll often. If this lasts beyond max.poll.interval.ms, restart a member.",
-        )
+    } else if has_reader || !has_records {
+        // A cooperative rebalance waits for the previous owner, or no record is missed yet.
+        return None;
     } else {
         (
             GroupCause::UnownedPartitions,
-            if has_records {
-                Severity::Note
-            } else {
-                Severity::Doubtful
-            },
+            Severity::Note,
             "They were probably created after the group's leader had read the metadata, or else its assignor leaves \
              them out.",
             "Restart a member, so that the group rebalances. Create topics before their consumers start, or let these \
@@ -120,44 +108,11 @@ fn unowned(
         About::group(&group.id).and_topic(topic),
         subscriber.and_then(|it| it.client.as_ref()),
     );
-    (cause.finding(about, client, 0, format!("{nobody} {why}"), change)).with(severity)
-}
-
-/// It works, and is also how a rolling deployment adds a topic.
-fn mixed(group: &GroupReport, details: &GroupDetails) -> Option<Finding> {
-    let first = details
-        .members
-        .first()
-        .filter(|_| details.has_mixed_subscriptions)?;
-    let other = details
-        .members
-        .iter()
-        .find(|it| it.topics != first.topics)?;
-    if group.hides_topics || first.topics.is_empty() || other.topics.is_empty() {
-        return None;
-    }
-    let [ours, theirs] =
-        [first, other].map(|it| listed(it.topics.iter().map(|topic| quoted(topic))));
-    let finding = GroupCause::MixedSubscriptions.finding(
-        About::group(&group.id),
-        first.client.as_ref(),
-        0,
-        format!("It subscribes to [{ours}], and another member to [{theirs}]. Whenever one comes or goes, all rebalance."),
-        "Give each application its own group.id.",
-    );
-    Some(finding.with(Severity::Usual))
-}
-
-fn no_subscription(group: &GroupReport, details: &GroupDetails) -> Option<Finding> {
-    let member = details.members.iter().find(|it| it.subscriptions == 0)?;
-    let finding = GroupCause::NoSubscription.finding(
-        About::group(&group.id),
-        member.client.as_ref(),
-        0,
-        "It has joined without a topic. It has not subscribed, or its pattern matches no topic that it knows of.".to_owned(),
-        "Check the subscription. A client finds new topics for a pattern only every metadata.max.age.ms, and some never do.",
-    );
-    Some(finding.with(Severity::Doubtful))
+    Some(
+        cause
+            .finding(about, client, 0, format!("{nobody} {why}"), change)
+            .with(severity),
+    )
 }
 
 /// A tool that sets offsets commits without membership too, but does not read.

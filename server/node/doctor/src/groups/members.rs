@@ -5,13 +5,16 @@
 
 use std::collections::BTreeMap;
 
-use highwater_diagnosis::groups::{Fetched, GroupReport, Rebalance, RebalanceCause};
+use highwater_diagnosis::groups::{Fetched, GroupEvent, GroupReport, Rebalance, RebalanceCause};
 use highwater_diagnosis::text::{duration, quoted, times};
 use highwater_diagnosis::{About, RECENT_MS};
 
 use super::GroupCause;
 use super::stays::{Stay, stays, successive};
 use crate::cluster::{Cluster, START_MS, may_be_same, topics_of};
+use crate::lag::Lag;
+use crate::stored::explanation;
+use crate::times::{KEPT_MS, LASTING_MS, MOMENT_MS};
 use crate::{Finding, Severity};
 
 /// How often a running process must drop out.
@@ -26,17 +29,15 @@ const REQUESTS: usize = 6;
 const SHORT_STAY_MS: u64 = 2 * 60_000;
 /// The longest pause of a crash loop. Kubernetes waits up to five minutes before a restart.
 const LOOP_PAUSE_MS: u64 = 7 * 60_000;
-/// A member that follows its predecessor after a longer pause is a job that runs on a schedule, or may be.
-const JOB_PAUSE_MS: u64 = 3000;
-/// The shortest calm after which a series is over.
-const CALM_MS: u64 = 30_000;
-/// For how long a series that is over is still told.
-const KEPT_MS: u64 = 15 * 60_000;
 /// A client's last poll may be this much before its join.
 const JOIN_DELAY_MS: u64 = 1000;
 
 /// The most specific explanation, if there is something to explain.
-pub(super) fn finding(cluster: &Cluster<'_>, group: &GroupReport) -> Option<Finding> {
+pub(super) fn finding(
+    cluster: &Cluster<'_>,
+    group: &GroupReport,
+    lags: &[Lag<'_>],
+) -> Option<Finding> {
     let stays = stays(&group.rebalances);
     let explanations = [
         polls_rarely(group, &stays),
@@ -44,7 +45,7 @@ pub(super) fn finding(cluster: &Cluster<'_>, group: &GroupReport) -> Option<Find
         dying_at_offset(cluster, group, &stays),
         left_before_reading(cluster, group, &stays),
         dying(group, &stays),
-        short_lived(group, &stays),
+        short_lived(group, &stays, lags),
         requested(group),
     ];
     // The first that counts, or else the first.
@@ -67,7 +68,7 @@ impl<'a> Series<'a> {
         let stays = stays.chunk_by(|a, b| gap_ms(a, b) < pause_ms).next_back()?;
         let gaps = stays.windows(2).map(|pair| gap_ms(pair[0], pair[1]));
         let period_ms = gaps.rev().take(2).max().unwrap_or(0);
-        let calm_ms = period_ms.saturating_mul(2).min(pause_ms).max(CALM_MS);
+        let calm_ms = period_ms.saturating_mul(2).min(pause_ms).max(LASTING_MS);
         let last = stays.last()?.departure;
         let series = Self {
             severity: if last.age_ms < calm_ms {
@@ -248,11 +249,7 @@ fn dying_at_offset(
             let series = Series::ongoing(&stopped, DEATHS, LOOP_PAUSE_MS)?;
             // A job that commits elsewhere may not have got round to this partition.
             let is_doubtful = has_progressed(&stopped) || has_progressed_unseen(group, &stopped);
-            Some(if is_doubtful {
-                series.at_most(Severity::Doubtful)
-            } else {
-                series
-            })
+            (!is_doubtful).then_some(series)
         })?;
         has_record(cluster, topic, partition, offset).then_some((topic, partition, offset, series))
     });
@@ -264,6 +261,14 @@ fn dying_at_offset(
         let offset = offset.map_or_else(|| "the start".to_owned(), |it| format!("offset {it}"));
         format!("{offset} of topic {}, partition {partition}", quoted(topic))
     };
+    let start = cluster
+        .topic(topic)
+        .logs
+        .get(&partition)
+        .map(|log| log.start);
+    let record = offset
+        .max(start)
+        .and_then(|offset| cluster.stored(topic, partition, offset));
     let mut places = vec![place(topic, partition, offset)];
     let others = stuck.by_ref().take(2);
     places.extend(others.map(|(topic, partition, offset, _)| place(topic, partition, offset)));
@@ -276,7 +281,7 @@ fn dying_at_offset(
              application, or else it ends before it commits.{}",
             series.how_often(),
             places.join(", and "),
-            cluster.topic(topic).codec_doubt()
+            explanation(cluster, topic, record)
         ),
         "Look at the record with `highwater consume`, and handle its error in the application. To skip it, stop the \
          members and move the offset with `highwater groups reset`.",
@@ -302,7 +307,7 @@ fn dying(group: &GroupReport, stays: &[Stay<'_>]) -> Option<Finding> {
     ))
 }
 
-fn short_lived(group: &GroupReport, stays: &[Stay<'_>]) -> Option<Finding> {
+fn short_lived(group: &GroupReport, stays: &[Stay<'_>], lags: &[Lag<'_>]) -> Option<Finding> {
     let left = successive(stays.iter().filter(is_short));
     // A job that has the group to itself disturbs nobody.
     let is_running = !group.rebalances.last()?.cause.is_departure();
@@ -316,24 +321,35 @@ fn short_lived(group: &GroupReport, stays: &[Stay<'_>]) -> Option<Finding> {
     let is_job = pauses
         .rev()
         .take(LEAVES - 1)
-        .filter(|pause_ms| *pause_ms >= JOB_PAUSE_MS)
+        .filter(|pause_ms| *pause_ms >= MOMENT_MS)
         .count()
         > LEAVES / 2;
-    let series = Series::ongoing(&left, LEAVES, RECENT_MS)?.at_most(match (is_alone, is_job) {
-        (true, true) => Severity::Doubtful,
-        (true, false) => Severity::Note,
-        (false, _) => Severity::Problem,
+    // Nor do tests that share a group, each of which reads what it has written. A consumer for each record leaves a backlog.
+    let previous_ms = left.iter().nth_back(1)?.start_age_ms();
+    let held = &left.last()?.departure.held;
+    let has_backlog = lags.iter().any(|lag| {
+        lag.commit.is_some()
+            && lag.waited_ms() > previous_ms
+            && held.iter().any(|held| held.topic == lag.topic)
     });
-    Some(series.finding(
+    let severity = match (is_alone, has_backlog && !is_job) {
+        (true, false) => Severity::Fact,
+        (true, true) => Severity::Note,
+        (false, _) => Severity::Problem,
+    };
+    let series = Series::ongoing(&left, LEAVES, RECENT_MS)?.at_most(severity);
+    let finding = series.finding(
         GroupCause::ShortLivedMembers,
         About::group(&group.id),
         format!(
-            "A member joined and went again {}, the last after {}. The application keeps restarting, runs on a \
-             schedule, or makes a new consumer for each piece of work.",
+            "A member joined and went again {}, the last after {}.",
             series.how_often(),
             duration(left.last()?.length_ms())
         ),
         "Keep one consumer open and subscribed, and poll it within max.poll.interval.ms.",
+    );
+    Some(finding.because(
+        "The application keeps restarting, or makes a new consumer for each piece of work.",
     ))
 }
 
@@ -345,29 +361,28 @@ fn left_before_reading(
 ) -> Option<Finding> {
     let details = group.details.as_ref();
     details.filter(|it| it.has_plain_consumers && !group.hides_topics)?;
-    let may_have_fetched_since = |stay: &Stay<'_>| {
+    // Cursors and commits go with a deleted topic, so their absence proves nothing. The request for offsets stays.
+    let may_have_read = |stay: &Stay<'_>| {
         let is_its = |client| may_be_same(client, stay.departure.client.as_ref());
-        let mut cursors = cluster.topics().flat_map(|(_, topic)| &topic.cursors);
-        let is_read = |name: &str| topics_of(group).any(|it| it == name);
-        cursors.any(|it| it.fetch_age_ms < stay.start_age_ms() && is_its(it.client.as_ref()))
-            || (cluster.untracked())
-                .any(|it| is_its(it.client.as_ref()) && it.topic.as_deref().is_none_or(is_read))
+        let mut cursors = topics_of(group).flat_map(|topic| &cluster.topic(topic).cursors);
+        let mut starts = cluster.events_of(GroupEvent::NoOffset);
+        group.commit_age_ms.is_some()
+            || starts.any(|event| event.about.group.as_ref() == Some(&group.id))
+            || cursors.any(|cursor| {
+                cursor.fetch_age_ms < stay.start_age_ms() && is_its(cursor.client.as_ref())
+            })
+            || cluster
+                .untracked()
+                .any(|untracked| is_its(untracked.client.as_ref()))
     };
-    // A spare member of a working group does not fetch either, but then the others do.
-    let in_vain = stays.iter().rev().take_while(|stay| {
-        stay.length_ms() < START_MS
-            && group
-                .commit_age_ms
-                .is_none_or(|age_ms| age_ms > stay.start_age_ms())
-            && !may_have_fetched_since(stay)
-    });
+    let in_vain = stays
+        .iter()
+        .rev()
+        .take_while(|stay| stay.length_ms() < START_MS && !may_have_read(stay));
     let (count, last) = (in_vain.count(), stays.last()?);
-    let severity = match count {
-        _ if group.members > 0 || last.departure.age_ms >= KEPT_MS => return None,
-        0 => return None,
-        1 => Severity::Doubtful,
-        _ => Severity::Note,
-    };
+    if count < LAPSES || group.members > 0 || last.departure.age_ms >= KEPT_MS {
+        return None;
+    }
     let finding = GroupCause::LeftBeforeReading.finding(
         About::group(&group.id),
         last.departure.client.as_ref(),
@@ -381,7 +396,7 @@ fn left_before_reading(
         "Poll in a loop until records arrive or a generous deadline passes: the first polls return nothing while the \
          group forms, which takes at least the brokers' group.initial.rebalance.delay.ms.",
     );
-    Some(finding.with(severity.until(last.departure.age_ms)))
+    Some(finding.with(Severity::Note.until(last.departure.age_ms)))
 }
 
 fn requested(group: &GroupReport) -> Option<Finding> {

@@ -20,7 +20,7 @@ use serde::Serialize;
 pub(crate) use self::refusals::explains_refusal;
 use crate::cluster::Cluster;
 use crate::words::client_or;
-use crate::{Cause, Finding, Severity, Symptom};
+use crate::{Cause, Finding, Severity, Symptom, lag};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -43,11 +43,9 @@ pub enum GroupCause {
     AwaitedMember,
     StuckAtOffset,
     CommitsOneShort,
-    NoCommits,
-    ResumedAtEnd,
+    FallingBehind,
     MixedSubscriptions,
     UnownedPartitions,
-    NoSubscription,
     AssignedTwice,
     LeftBeforeReading,
 }
@@ -73,11 +71,9 @@ impl GroupCause {
             Self::AwaitedMember => "A member keeps its group waiting",
             Self::StuckAtOffset => "A member does not get past an offset",
             Self::CommitsOneShort => "A commit is one record short",
-            Self::NoCommits => "A group reads and does not commit",
-            Self::ResumedAtEnd => "A group has already committed the end",
+            Self::FallingBehind => "A group is falling behind",
             Self::MixedSubscriptions => "Members of one group subscribe to different topics",
             Self::UnownedPartitions => "Subscribed partitions have no member",
-            Self::NoSubscription => "A member subscribes to no topic",
             Self::AssignedTwice => "Two consumers of a group read one partition",
             Self::LeftBeforeReading => "A consumer left before it could read",
         }
@@ -90,10 +86,9 @@ impl GroupCause {
             | Self::IdleMembers
             | Self::AwaitedMember
             | Self::StuckAtOffset
-            | Self::ResumedAtEnd
+            | Self::FallingBehind
             | Self::MixedSubscriptions
             | Self::UnownedPartitions
-            | Self::NoSubscription
             | Self::LeftBeforeReading
             | Self::OffsetOutOfRange => Symptom::NoRecords,
             _ => Symptom::Rebalances,
@@ -138,11 +133,15 @@ pub(crate) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
     findings.extend(refusals::findings(cluster));
     findings.extend(assignments::assigned_twice(cluster));
     for group in cluster.groups() {
-        let progress = progress::findings(cluster, group);
+        let lags = lag::of_group(cluster, group);
+        let progress = Vec::from_iter(
+            lags.iter()
+                .filter_map(|lag| progress::finding(cluster, lag)),
+        );
         // Members that come and go at such a commit are not dying of its record.
         let one_short = Cause::Group(GroupCause::CommitsOneShort);
         if !(progress.iter()).any(|it| it.cause == one_short && it.severity.counts()) {
-            findings.extend(members::finding(cluster, group));
+            findings.extend(members::finding(cluster, group, &lags));
         }
         findings.extend(progress);
         findings.extend(waits::findings(group));

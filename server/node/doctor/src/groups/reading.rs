@@ -6,10 +6,8 @@ use highwater_diagnosis::text::quoted;
 
 use super::GroupCause;
 use crate::cluster::{Cluster, commit, follows, may_be_same};
+use crate::times::KEPT_MS;
 use crate::{Finding, Severity};
-
-/// For how long an offset out of range explains that a consumer has had no record. After that, the topic is just idle.
-const AFTER_RESET_MS: u64 = 15 * 60_000;
 
 /// The groups of which a member, or an earlier one, has the client id and the topic of `reader`.
 pub(super) fn groups_of<'a>(cluster: &Cluster<'a>, reader: &Reader) -> Vec<&'a GroupReport> {
@@ -79,7 +77,7 @@ pub(super) fn out_of_range(cluster: &Cluster<'_>) -> impl Iterator<Item = Findin
         };
         let still_waits = reader.closed_age_ms.is_none() && reader.fetched != Fetched::Records;
         let severity = Severity::Problem.until(if still_waits { 0 } else { reader.age_ms });
-        if reader.age_ms >= AFTER_RESET_MS {
+        if reader.age_ms >= KEPT_MS {
             return None;
         }
         let (why, change) = if offset < log_start {

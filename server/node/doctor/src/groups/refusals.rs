@@ -8,10 +8,8 @@ use highwater_diagnosis::{Event, RECENT_MS, What};
 
 use super::GroupCause;
 use crate::cluster::{Cluster, may_be_same};
+use crate::times::SETTLE_MS;
 use crate::{Finding, Severity};
-
-/// Any rebalance may refuse a commit. It is a problem if that goes on for so long, and none succeeds.
-const REFUSED_FOR_MS: u64 = 10_000;
 
 const COMMITS: [i16; 2] = [ApiKey::OffsetCommit as i16, ApiKey::TxnOffsetCommit as i16];
 
@@ -159,7 +157,8 @@ fn of_commit(event: &Event, error: ResponseError, group: Option<&GroupReport>) -
                            transaction needs the consumer's current group metadata.";
     let commit_age_ms = group.and_then(|group| group.commit_age_ms);
     let failing_age_ms = event.first_age_ms.min(commit_age_ms.unwrap_or(u64::MAX));
-    let persists = failing_age_ms.saturating_sub(event.age_ms) >= REFUSED_FOR_MS;
+    // Any rebalance may refuse a commit. It is a problem if that goes on, and none succeeds.
+    let persists = failing_age_ms.saturating_sub(event.age_ms) >= SETTLE_MS;
     let change = match error {
         ResponseError::OffsetMetadataTooLarge => {
             "Commit less metadata, or raise the brokers' offset.metadata.max.bytes."

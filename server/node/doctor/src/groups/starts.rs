@@ -12,14 +12,9 @@ use highwater_diagnosis::traffic::{Cursor, Origin};
 use highwater_diagnosis::{About, Client, Event, RECENT_MS};
 
 use super::GroupCause;
-use crate::cluster::{Cluster, SKEW_MS, Topic, commit, commits, follows, may_be_same, may_belong};
-use crate::words::counted;
+use crate::cluster::{Cluster, SKEW_MS, Topic, commit, follows, may_be_same, may_belong};
+use crate::times::{KEPT_MS, MOMENT_MS};
 use crate::{Finding, Severity};
-
-/// How long a consumer at the end may wait for its first record without a finding.
-const FIRST_RECORD_MS: u64 = 3000;
-/// For how long a start explains anything.
-const KEPT_MS: u64 = 15 * 60_000;
 
 /// The start of a connection in a partition that had records.
 struct Start<'a> {
@@ -107,10 +102,10 @@ impl<'a> Start<'a> {
     /// `None` while it is too early to say anything, or if the start explains nothing any more.
     fn severity(&self, has_successor_at_end: bool) -> Option<Severity> {
         Some(match self.closed_age_ms {
-            _ if self.has_records => Severity::Usual,
-            None if self.age_ms < FIRST_RECORD_MS => return None,
+            _ if self.has_records => return None,
+            None if self.age_ms < MOMENT_MS => return None,
             None => Severity::Note,
-            Some(_) if self.is_topic_read => Severity::Usual,
+            Some(_) if self.is_topic_read => return None,
             Some(age_ms) if age_ms < RECENT_MS || has_successor_at_end => Severity::Note,
             Some(_) => Severity::Past,
         })
@@ -118,12 +113,9 @@ impl<'a> Start<'a> {
 
     /// What has come of it, as the end of a sentence.
     fn outcome(&self) -> &'static str {
-        match (self.has_records, self.closed_age_ms) {
-            (true, _) => "It skipped the records that existed then, and got only later ones",
-            (false, None) => "It skipped the existing records, and no new one has arrived",
-            (false, Some(_)) => {
-                "It skipped the existing records, and disconnected without a new one"
-            }
+        match self.closed_age_ms {
+            None => "It skipped the existing records, and no new one has arrived",
+            Some(_) => "It skipped the existing records, and disconnected without a new one",
         }
     }
 }
@@ -155,9 +147,7 @@ pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
             .filter(|start| !explained.iter().any(|it| std::ptr::eq(*it, *start)));
         findings.extend(others.filter_map(|start| of_anybody(cluster, topic, start)));
     }
-    for group in cluster.groups() {
-        findings.extend(resumed_at_end(cluster, group));
-    }
+
     findings
 }
 
@@ -247,48 +237,7 @@ fn of_anybody(cluster: &Cluster<'_>, topic: &str, start: &Start<'_>) -> Option<F
             quoted(topic),
             start.outcome()
         ),
-        "To read them, set auto.offset.reset=earliest, or seek to the beginning.",
+        "",
     );
-    Some(finding.with(start.severity(false)?.max(Severity::Doubtful)))
-}
-
-/// The latest consumer of a group has gone on from commits that leave nothing to read.
-fn resumed_at_end(cluster: &Cluster<'_>, group: &GroupReport) -> Option<Finding> {
-    let of_commits = commits(group).iter().flat_map(|commit| {
-        let cursors = cluster.topic(&commit.topic).cursors_in(commit.partition);
-        cursors
-            .filter(|it| may_belong(it, group))
-            .map(move |it| (commit, it))
-    });
-    let of_commits = Vec::from_iter(of_commits);
-    let &(commit, last) = of_commits.iter().min_by_key(|(_, it)| it.start.age_ms)?;
-    let mut of_last_run = of_commits.iter().filter(|(_, it)| {
-        it.start.age_ms - last.start.age_ms < SKEW_MS
-            && it.closed_age_ms.is_some() == last.closed_age_ms.is_some()
-            && it
-                .closed_age_ms
-                .is_none_or(|age_ms| age_ms <= last.start.age_ms)
-    });
-    let has_nothing = of_last_run.all(|(commit, cursor)| {
-        cursor.delivered.is_empty()
-            && cursor.start.offset == commit.offset
-            && cursor.start.origin != Origin::End
-    });
-    let records = last.start.log_end - last.start.log_start;
-    (has_nothing && records > 0 && last.start.offset >= last.start.log_end && last.start.age_ms < KEPT_MS).then(|| {
-        let finding = GroupCause::ResumedAtEnd.finding(
-            About::group(&group.id).and_topic(&commit.topic),
-            last.client.as_ref(),
-            last.closed_age_ms.unwrap_or(0),
-            format!(
-                "It resumed from the group's committed offset, which is the end of topic {} ({} in partition {}), and \
-                 has got no record. auto.offset.reset applies only where a group has no committed offset.",
-                quoted(&commit.topic),
-                counted(records, "record"),
-                commit.partition
-            ),
-            "To read the records again, use a new group.id, or stop the members and run `highwater groups reset`.",
-        );
-        finding.with(Severity::Usual)
-    })
+    Some(finding.with(start.severity(false)?.max(Severity::Fact)))
 }

@@ -2,13 +2,11 @@
 
 use super::who;
 use crate::cluster::Cluster;
+use crate::times::MOMENT_MS;
 use crate::{Cause, Finding, Severity, Symptom};
 use highwater_diagnosis::groups::GroupReport;
 use highwater_diagnosis::text::{quoted, shell_word};
 use highwater_diagnosis::{About, TopicProblem};
-
-/// How long it may take until a topic is created for its subscriber.
-const CREATION_MS: u64 = 3000;
 
 pub(super) fn finding(cluster: &Cluster<'_>, group: &GroupReport) -> Option<Finding> {
     let topic = group.missing_topic.as_deref()?;
@@ -25,7 +23,7 @@ pub(super) fn finding(cluster: &Cluster<'_>, group: &GroupReport) -> Option<Find
         observed += &format!(" It probably means {}.", quoted(nearest));
     }
     let about = About::group(&group.id).and_topic(topic);
-    let is_settled = (group.rebalances.last()).is_none_or(|last| last.age_ms >= CREATION_MS);
+    let is_settled = (group.rebalances.last()).is_none_or(|last| last.age_ms >= MOMENT_MS);
     let has_reason = (cluster.reports.iter()).any(|it| it.uncreatable.contains_key(topic));
     (is_settled && !has_reason).then(|| Finding {
         severity: Severity::Problem,

@@ -10,10 +10,9 @@ use super::GroupCause;
 use super::reading::{groups_of, has_rival};
 use crate::Finding;
 use crate::cluster::Cluster;
+use crate::times::LASTING_MS;
 
-/// The age from which a transaction counts if no coordinator reports it: one fails over, or the caller may not see it.
-const UNKNOWN_TRANSACTION_MS: u64 = 30_000;
-/// The same at most while its producer still writes, as one does that commits at intervals.
+/// The latest age from which a transaction counts while its producer still writes, as one does that commits at intervals.
 const BUSY_TRANSACTION_MS: u64 = 2 * 60_000;
 
 pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
@@ -74,7 +73,8 @@ fn waits_for_records(cluster: &Cluster<'_>, reader: &Reader) -> Vec<Finding> {
     }
     let (transaction, change) = match open {
         Some(open) => (description(open), remedy(open)),
-        None if reader.first_age_ms >= UNKNOWN_TRANSACTION_MS => (
+        // Its coordinator fails over, or the caller may not see it.
+None if reader.first_age_ms >= LASTING_MS => (
             format!(
                 "a transaction of producer {producer_id}, which has been open for at least {}",
                 duration(reader.first_age_ms)

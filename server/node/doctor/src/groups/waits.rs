@@ -9,14 +9,11 @@ use highwater_diagnosis::text::duration;
 
 use super::GroupCause;
 use super::members::session_setting;
+use crate::times::{LASTING_MS, SETTLE_MS};
 use crate::{Finding, Severity};
 
 /// Members learn of a rebalance with their next heartbeat, by default within three seconds.
 const NOTICE_MS: u64 = 4000;
-/// From this length on, the wait for a member that has missed its heartbeats counts.
-const LATE_MS: u64 = 10_000;
-/// The same for a member that sends them.
-const BUSY_MS: u64 = 30_000;
 
 /// As the end of "waits for it to".
 pub(crate) fn awaited_step(step: Awaited) -> &'static str {
@@ -27,7 +24,7 @@ pub(crate) fn awaited_step(step: Awaited) -> &'static str {
     }
 }
 
-pub(super) fn is_silent(member: &Member) -> bool {
+pub(crate) fn is_silent(member: &Member) -> bool {
     member.silent_ms >= NOTICE_MS && (member.is_overdue || member.awaited.is_some())
 }
 
@@ -48,29 +45,15 @@ fn finding(group: &GroupReport, details: &GroupDetails, member: &Member) -> Opti
     let (severity, observed, change) = if member.is_overdue && is_silent(member) {
         silent(details, member, waited_ms)?
     } else {
-        let (step, left_ms) = member.awaited.filter(|_| waited_ms >= NOTICE_MS)?;
-        let (severity, cause) = if is_silent(member) {
-            (
-                Severity::Doubtful,
-                "Its last heartbeat is not recent: it has a long heartbeat.interval.ms, is gone, or does not poll",
-            )
-        } else {
-            // A member may take all of its max.poll.interval.ms.
-            (
-                if waited_ms >= BUSY_MS {
-                    Severity::Note
-                } else {
-                    Severity::Doubtful
-                },
-                "It still sends heartbeats, so it runs and does not poll: it is busy with a record, or the \
-                 application has stopped using this consumer without closing it",
-            )
-        };
-        (
-            severity,
-            format!(
-                "The rebalance has waited {} for this member to {}, and waits up to {} more. {cause}.",
-                duration(waited_ms),
+        let (step, left_ms) = member
+            .awaited
+            .filter(|_| waited_ms >= LASTING_MS && !is_silent(member))?;
+        // A member may take all of its max.poll.interval.ms.
+        (Severity::Note, format!(
+                "The rebalance has waited {} for this member to {}, and waits up to {} more. It still sends \
+                 heartbeats, so it runs and does not poll: it is busy with a record, or the application has stopped \
+                 using this consumer without closing it.",
+duration(waited_ms),
                 awaited_step(step),
                 duration(left_ms)
             ),
@@ -92,28 +75,33 @@ fn silent(
         && (details.members.iter()).any(|it| it.partitions == 0 && !is_silent(it));
     let (severity, effect) = match member.awaited {
         Some((step, _)) => (
-            if waited_ms >= LATE_MS {
+            if waited_ms >= SETTLE_MS {
                 Severity::Problem
             } else {
-                Severity::Doubtful
+                Severity::Fact
             },
             format!("The rebalance waits for it to {}", awaited_step(step)),
         ),
         None if !details.has_plain_consumers => return None,
         // A static member is meant to keep its partitions while it restarts.
-        None if has_successor && !member.is_static && member.silent_ms >= LATE_MS => (
+        None if has_successor && !member.is_static && member.silent_ms >= SETTLE_MS => (
             Severity::Problem,
             "It keeps its partitions, and another member gets none,".to_owned(),
         ),
         None if member.partitions > 0 => (
-            Severity::Doubtful,
+            Severity::Fact,
             "Nobody else reads its partitions".to_owned(),
         ),
         None => return None,
     };
+    let guess = match severity {
+        Severity::Fact => "",
+        _ => {
+            " It was probably killed or ended without closing its consumer, or its process is blocked."
+        }
+    };
     let observed = format!(
-        "This member has sent no heartbeat for {}. It was probably killed or ended without closing its consumer, or \
-         its process is blocked. {effect} until its session ends, in {}.",
+        "This member has sent no heartbeat for {}.{guess} {effect} until its session ends, in {}.",
         duration(member.silent_ms),
         duration(member.session_timeout_ms.saturating_sub(member.silent_ms))
     );

@@ -6,6 +6,7 @@
 use std::net::IpAddr;
 
 use super::evidence::{Evidence, Occurred};
+use crate::times::LASTING_MS;
 use crate::{Cause, Finding, Severity, Symptom};
 use highwater_diagnosis::{Event, What};
 use highwater_diagnosis::{ListenerState, Report};
@@ -15,8 +16,6 @@ const MIN_REQUESTS: u64 = 4;
 const MAX_INTERVAL_MS: u64 = 4_000;
 /// The time that a client gets to arrive.
 const PATIENCE_MS: u64 = 8_000;
-/// The same if its host has reached other brokers. It may have nothing for this one, and ask because another restarts.
-const LONG_PATIENCE_MS: u64 = 30_000;
 /// A producer tells its user of a failure only after `delivery.timeout.ms`, by default 2 minutes.
 const SILENCE_MS: u64 = 180_000;
 
@@ -36,8 +35,9 @@ pub(super) fn never_arrives(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
         listeners.any(|state| state.name == *listener && is_reachable(state, host))
     };
     let reaches_some = evidence.reports.iter().any(is_reached);
+    // A host that has reached other brokers may have nothing for this one, and ask because another restarts.
     let patience_ms = if reaches_some {
-        LONG_PATIENCE_MS
+        LASTING_MS
     } else {
         PATIENCE_MS
     };
@@ -82,11 +82,10 @@ pub(super) fn only_bootstrapped(evidence: &Evidence<'_>, event: &Event) -> Optio
         && !listeners.any(|state| state.name == *listener && is_reachable(state, host));
     is_lost.then(|| {
         let observed = format!(
-            "It was told to connect to {}, and no producer or consumer from its host has arrived yet.",
+            "It was told to connect to {} ({listener} in advertised.listeners), and no producer or consumer from its host has arrived yet.",
             event.detail
         );
-        let change = format!("If it cannot reach that address, correct {listener} in advertised.listeners.");
-        (event.to_finding(Symptom::NoConnection, Cause::NeverArrives, observed, change)).with(Severity::Doubtful)
+        event.to_finding(Symptom::NoConnection, Cause::NeverArrives, observed, String::new()).with(Severity::Fact)
     })
 }
 

@@ -98,6 +98,10 @@ pub(super) fn rejected(evidence: &Evidence<'_>, event: &Event) -> Option<Finding
 
 /// `reason` is the word in the broker's log. One that a later release has added gets the general advice.
 fn closed(event: &Event, listener: &str, reason: &str) -> Finding {
+    let is_client = event
+        .client
+        .as_ref()
+        .is_some_and(|client| !client.id.is_empty());
     let (severity, change) = match reason {
         "too_many_connections_from_address"
         | "made_room"
@@ -113,13 +117,14 @@ fn closed(event: &Event, listener: &str, reason: &str) -> Finding {
         ),
         // Port scanners and health probes do this as well as clients with a wrong address.
         "invalid_frame_length" | "malformed_header" | "malformed_request" | "unknown_api" => (
-            Severity::Doubtful,
+            if is_client && event.is_lasting() {
+                Severity::Problem
+            } else {
+                Severity::Fact
+            },
             "This port speaks Kafka's protocol. Check the client's address and security.protocol, or upgrade its library.",
         ),
-        _ => (
-            Severity::Doubtful,
-            "The client usually connects again by itself. If not, check its log.",
-        ),
+        _ => (Severity::Fact, ""),
     };
     let observed = format!(
         "Listener {listener} closed its connection {} ({reason}): {}.",

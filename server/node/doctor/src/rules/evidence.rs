@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use highwater_diagnosis::text::{duration, times};
-use highwater_diagnosis::{Client, Event, RECENT_MS, Report};
+use highwater_diagnosis::{Client, Event, LASTING_MS, RECENT_MS, Report};
 
 use crate::cluster::Cluster;
 use crate::{Cause, Finding, Severity, Symptom};
@@ -58,6 +58,8 @@ fn family(event: &Event) -> Option<[&str; 3]> {
 /// What the rules ask of an event.
 pub(super) trait Occurred {
     fn is_current(&self) -> bool;
+    /// Whether it has recurred for longer than anything that passes by itself.
+    fn is_lasting(&self) -> bool;
 
     fn is_after(&self, other: &Self) -> bool;
 
@@ -78,6 +80,10 @@ pub(super) trait Occurred {
 }
 
 impl Occurred for Event {
+    fn is_lasting(&self) -> bool {
+        self.count > 2 && self.span_ms() >= LASTING_MS
+    }
+
     fn is_current(&self) -> bool {
         self.age_ms <= RECENT_MS
     }

@@ -55,11 +55,10 @@ pub(super) fn created_topic(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
     let severity = if waits {
         Severity::Problem
     } else {
-        Severity::Doubtful
+        Severity::Fact
     };
     let observed = format!(
-        "It asked for topic {}, which was then created automatically. Topic {} also exists, so one of the names is \
-             probably misspelt.",
+        "It asked for topic {}, which was then created automatically. Topic {} also exists.",
         quoted(topic),
         quoted(other)
     );
@@ -71,5 +70,9 @@ pub(super) fn created_topic(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
         observed,
         change.to_owned(),
     );
-    Some(finding.with(severity))
+    Some(
+        finding
+            .with(severity)
+            .because("One of the names is probably misspelt."),
+    )
 }

@@ -6,6 +6,7 @@ use kafka_protocol::ResponseError::{InvalidProducerEpoch, ProducerFenced};
 
 use super::evidence::{Evidence, Occurred};
 use crate::cluster::SKEW_MS;
+use crate::times::MOMENT_MS;
 use crate::words::counted;
 use crate::{Cause, Finding, Severity, Symptom};
 use highwater_diagnosis::About;
@@ -17,8 +18,6 @@ use highwater_diagnosis::{Event, What};
 const MIN_CLOSED: u64 = 15;
 /// The same if they stay open, as those of many quiet producers also do.
 const MIN_OPEN: u64 = 100;
-/// A job that runs less often than this loses little by connecting anew.
-const MAX_INTERVAL_MS: u64 = 3_000;
 
 pub(super) fn fenced(evidence: &Evidence<'_>) -> Vec<Finding> {
     let mut by_id: BTreeMap<&str, Vec<&Event>> = BTreeMap::new();
@@ -58,7 +57,7 @@ fn fenced_id(evidence: &Evidence<'_>, id: &str, events: &[&Event]) -> Option<Fin
     let severity = if is_taken_back || last.is_connected {
         Severity::Problem
     } else {
-        Severity::Doubtful
+        Severity::Fact
     };
     let id = quoted(id);
     let own_id = "Give each running producer a transactional.id of its own.";
@@ -70,6 +69,11 @@ fn fenced_id(evidence: &Evidence<'_>, id: &str, events: &[&Event]) -> Option<Fin
                 times(started)
             ),
             format!("{own_id} If there is only one, raise its transaction.timeout.ms."),
+        )
+    } else if severity == Severity::Fact {
+        (
+            format!("A producer with transactional id {id} was fenced, and has disconnected."),
+            String::new(),
         )
     } else {
         (
@@ -125,8 +129,8 @@ pub(super) fn timed_out(evidence: &Evidence<'_>) -> Vec<Finding> {
             Some(_) => (Severity::Problem, "The producer went on too late, and was refused"),
             None if still_runs => (Severity::Problem, "The producer is connected, and has neither committed nor aborted"),
             None => (
-                if it.count > 1 { Severity::Note } else { Severity::Doubtful },
-                "The producer crashed, or ended without a commit",
+                if it.count > 1 { Severity::Note } else { Severity::Fact },
+                "Its producer has not been heard since",
             ),
         };
         let age_ms = refusal.map_or(it.age_ms, |event| event.age_ms.min(it.age_ms));
@@ -158,7 +162,7 @@ pub(super) fn one_for_each_record(evidence: &Evidence<'_>) -> Vec<Finding> {
             (evidence.of_same_client(first)).find(|each| each.what == what && each.about == first.about)
         };
         let is_habit = |event: &Event, least| {
-            event.is_current() && event.count >= least && event.span_ms() / event.count <= MAX_INTERVAL_MS
+            event.is_current() && event.count >= least && event.span_ms() / event.count <= MOMENT_MS
         };
         let more = find(What::WroteMore);
         let event = match find(What::ClosedAfterOneRecord) {

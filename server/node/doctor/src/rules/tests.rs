@@ -395,10 +395,18 @@ fn every_refusal_that_is_logged_is_told() {
         for error in errors.filter(|it| Attention::of(api as i16, *it) == Attention::RecordAndLog) {
             let what = refused(api, error);
             // A denial and a failed login have events of their own, and a code without a name is never sent.
-            if what
-                .error()
-                .is_none_or(|name| name.contains("AUTHORIZATION") || name.contains("SASL"))
-            {
+            // The other three only answer a question.
+            if what.error().is_none_or(|name| {
+                [
+                    "AUTHORIZATION",
+                    "SASL",
+                    "TOPIC_ALREADY",
+                    "GROUP_ID_NOT",
+                    "NO_REASSIGNMENT",
+                ]
+                .iter()
+                .any(|part| name.contains(part))
+            }) {
                 continue;
             }
             let mut broker = Broker::default();
@@ -462,4 +470,37 @@ fn one_request_for_a_missing_topic_counts_only_if_its_consumer_never_joins() {
         ..Default::default()
     });
     assert_eq!(broker.causes(20), []);
+}
+
+#[test]
+fn any_error_is_a_problem_while_it_lasts_and_a_flood_does_not_hide_it() {
+    let failing = What::KeepsFailing {
+        api_key: ApiKey::Fetch as i16,
+        code: ResponseError::KafkaStorageError.code(),
+    };
+    for what in [
+        failing.clone(),
+        refused(ApiKey::EndTxn, ResponseError::InvalidTxnState),
+    ] {
+        for (interval, last, findings) in [(1, 29, 0), (1, 30, 1), (10, 30, 1), (20, 200, 0)] {
+            let mut broker = Broker::default();
+            for second in (0..=last).step_by(interval) {
+                broker.sees(second, "shop", &About::topic("orders"), &what);
+                for number in 0..300 {
+                    broker.sees(
+                        second,
+                        &format!("{second}-{number}"),
+                        &About::default(),
+                        &failing,
+                    );
+                }
+            }
+            assert_eq!(
+                broker.causes(last),
+                vec![Cause::RefusedRequest; findings],
+                "{what:?} {interval} {last}"
+            );
+            assert_eq!(broker.causes(last + 13), []);
+        }
+    }
 }

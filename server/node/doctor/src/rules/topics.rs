@@ -7,7 +7,7 @@ use super::evidence::{Evidence, Occurred};
 use crate::cluster::may_be_same;
 use crate::{Cause, Finding, Severity, Symptom};
 use highwater_diagnosis::TopicProblem;
-use highwater_diagnosis::text::{api_name, is_slip, quoted, shell_word};
+use highwater_diagnosis::text::{is_slip, quoted, shell_word};
 use highwater_diagnosis::{Event, What};
 
 /// A client that asks less often, or for a shorter time, may only want to know whether the topic exists.
@@ -80,13 +80,13 @@ pub(super) fn unknown_topic(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
     } else if is_illegal || is_misspelt || keeps_asking {
         Severity::Problem.until(event.age_ms)
     } else {
-        Severity::Doubtful
+        Severity::Fact
     };
     let mut observed = format!(
         "It asked for topic {}, which does not exist.",
         quoted(topic)
     );
-    if let Some(nearest) = nearest {
+    if let Some(nearest) = nearest.as_ref().filter(|_| severity != Severity::Fact) {
         observed += &format!(" It probably means {}.", quoted(nearest));
     }
     let change = if is_illegal {
@@ -119,32 +119,6 @@ fn has_settled(evidence: &Evidence<'_>, event: &Event) -> bool {
         || cluster
             .topics()
             .any(|(_, topic)| topic.open_cursors().any(|it| is_its(it.client.as_ref())))
-}
-
-/// A partition that has just moved, or a topic that has just been created, is unknown to a broker for a moment too.
-pub(super) fn unknown_partition(evidence: &Evidence<'_>, event: &Event) -> Option<Finding> {
-    use ApiKey::{Fetch, ListOffsets, OffsetCommit, Produce};
-    let (
-        api @ (Produce | Fetch | ListOffsets | OffsetCommit),
-        ResponseError::UnknownTopicOrPartition,
-    ) = event.what.refusal()?
-    else {
-        return None;
-    };
-    let topic = event.about.topic.as_deref()?;
-    let partitions = evidence.cluster.topic(topic).logs.len();
-    (partitions > 0 && event.is_current()).then(|| {
-        let observed = format!(
-            "Its {} request named a partition of topic {} that the broker does not have, {}. Leaders report {partitions} \
-             of its partitions, which are numbered from 0.",
-            api_name(api as i16),
-            quoted(topic),
-            event.how_often()
-        );
-        let change = "If the application chooses the partition, correct the number, or add partitions.";
-        let finding = event.to_finding(Symptom::NoRecords, Cause::UnknownPartition, observed, change.to_owned());
-        finding.with(Severity::Doubtful)
-    })
 }
 
 pub(super) fn too_few_replicas(evidence: &Evidence<'_>, event: &Event) -> Option<Finding> {

@@ -11,6 +11,9 @@ use super::report::is_recent;
 const CAPACITY: usize = 512;
 
 pub(super) trait Listed {
+    /// The most that one takes, without its cursors and the names of its client.
+    const BYTES: usize;
+
     fn client(&self) -> &Client;
 
     fn closed_at(&self) -> Option<Instant>;
@@ -71,6 +74,27 @@ impl<T: Listed> List<T> {
     pub(super) fn recent(&mut self) -> Vec<Arc<T>> {
         self.all.retain(|it| it.closed_at().is_none_or(is_recent));
         self.all.iter().cloned().collect()
+    }
+
+    /// Forgets the connections that ended long ago, and returns the memory of the others.
+    pub(super) fn sweep(&mut self) -> usize {
+        self.all
+            .retain(|listed| listed.closed_at().is_none_or(is_recent));
+        self.displaced
+            .retain(|displaced| displaced.strong_count() > 0);
+        let clients = self.all.iter().map(|listed| listed.client());
+        let names = clients.map(|client| client.host.len() + client.user.len() + client.id.len());
+        (self.all.len() + self.displaced.len()) * T::BYTES + names.sum::<usize>()
+    }
+
+    /// Forgets closed connections, oldest first, for as long as memory `is_short`.
+    pub(super) fn forget_closed(&mut self, is_short: impl Fn() -> bool) {
+        while is_short()
+            && let Some(oldest) = self.all.iter().position(|old| old.closed_at().is_some())
+        {
+            let closed_at = self.all.remove(oldest).and_then(|old| old.closed_at());
+            self.forgotten_end = self.forgotten_end.max(closed_at);
+        }
     }
 
     /// Whether a connection that was open lately has been forgotten.

@@ -8,9 +8,11 @@
 //! [written](writers) to each topic.
 
 pub(crate) mod cursor;
+mod ends;
 mod list;
 mod report;
 mod slots;
+mod stored;
 mod traffic;
 mod writers;
 
@@ -23,14 +25,17 @@ use std::time::Duration;
 
 use highwater_diagnosis::Client;
 use highwater_host::clock;
+use highwater_host::memory::{Account, Bound, Count, Growth, NodeMemory, Tally};
 use highwater_network::RequestContext;
 use highwater_replication::runtime::partition::Partition;
 use highwater_replication::runtime::read::ReadIsolation;
+use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::TopicId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use self::cursor::{Cursor, Fetching};
+use self::ends::Ends;
 use self::list::{List, Listed};
 use self::slots::Slots;
 use self::writers::Writer;
@@ -38,6 +43,8 @@ use self::writers::Writer;
 const MAX_CURSORS: usize = 64;
 const MAX_UNTRACKED_TOPICS: usize = 16;
 const MAX_NOTES: usize = 32;
+/// All cursors together take at most one part in so many of the node's memory.
+const MEMORY_PARTS: usize = 128;
 /// Keeps more consumers than fit from displacing each other with every fetch.
 const RELISTED_AFTER: Duration = Duration::from_secs(30);
 
@@ -70,6 +77,8 @@ pub(crate) struct Connection {
     id: u64,
     client: Client,
     cursors: Slots<Cursor, MAX_CURSORS>,
+    /// The memory of `cursors`.
+    tally: Mutex<Option<Tally>>,
     /// The topics of the partitions for which `cursors` had no room.
     untracked: Slots<TopicId, MAX_UNTRACKED_TOPICS>,
     pub(crate) fetching: Fetching,
@@ -107,6 +116,10 @@ impl Drop for Open {
 }
 
 impl Listed for Connection {
+    const BYTES: usize = size_of::<Self>()
+        + MAX_NOTES * size_of::<Note>()
+        + MAX_UNTRACKED_TOPICS * size_of::<TopicId>();
+
     fn client(&self) -> &Client {
         &self.client
     }
@@ -167,13 +180,75 @@ impl Connection {
 }
 
 /// The latest connections that read, and those that write, oldest first.
-#[derive(Default)]
 pub struct Readers {
     connections: Mutex<List<Connection>>,
     writers: Mutex<List<Writer>>,
+    ends: Mutex<Ends>,
+    cursors: Account,
+    /// The memory of the lists and of `ends`, which have bounds of their own.
+    tally: Mutex<Tally>,
 }
 
 impl Readers {
+    pub fn new(memory: &Arc<NodeMemory>) -> Self {
+        let account = |limit| {
+            Account::new(
+                memory,
+                Bound {
+                    key: "diagnosis",
+                    limit,
+                    is_set: false,
+                    eighths: |_| 8,
+                },
+            )
+        };
+        Self {
+            connections: Mutex::default(),
+            writers: Mutex::default(),
+            ends: Mutex::default(),
+            cursors: account(Some(memory.limit / MEMORY_PARTS)),
+            tally: Mutex::new(Tally::new(&account(None))),
+        }
+    }
+
+    /// Samples the ends of the logs, forgets old connections, and counts what is left. Call it once in each
+    /// [period](highwater_diagnosis::samples::PERIOD_MS).
+    pub fn sample(&self, replicas: &ReplicaManager) {
+        self.ends
+            .lock()
+            .sample(&replicas.partitions(), clock::now_ms());
+        self.sweep();
+    }
+
+    fn sweep(&self) {
+        // Closed connections leave half of the room to new ones.
+        let is_short = || {
+            !self
+                .cursors
+                .is_within_bound(self.cursors.used(), Growth::New)
+        };
+        self.connections.lock().forget_closed(is_short);
+        let mut bytes = self.connections.lock().sweep();
+        bytes += self.writers.lock().sweep();
+        bytes += self.ends.lock().bytes();
+        self.tally.lock().set(Count::new(bytes, 0));
+    }
+
+    /// Counts one more cursor of `connection`, if there is room for it.
+    #[cold]
+    fn admit_cursor(&self, connection: &Arc<Connection>) -> bool {
+        self.keep_listed(connection);
+        let has_room = self
+            .cursors
+            .is_within_bound(size_of::<Cursor>(), Growth::New);
+        if has_room {
+            let mut tally = connection.tally.lock();
+            let tally = tally.get_or_insert_with(|| Tally::new(&self.cursors));
+            tally.set(Count::new(tally.get().held + size_of::<Cursor>(), 0));
+        }
+        has_room
+    }
+
     pub(crate) fn note(
         &self,
         connection: &Arc<Connection>,
@@ -208,8 +283,8 @@ impl Readers {
             place,
             |cursor| cursor.is_in(partition),
             || {
-                self.keep_listed(connection);
-                Cursor::new(partition)
+                self.admit_cursor(connection)
+                    .then(|| Cursor::new(partition))
             },
         );
         if cursor.is_none() && !connection.untracked.has_overflowed() {
@@ -217,7 +292,7 @@ impl Readers {
             (connection.untracked).find_or_add(
                 topic as usize % MAX_UNTRACKED_TOPICS,
                 |it| *it == id,
-                || id,
+                || Some(id),
             );
         }
         cursor
@@ -238,6 +313,24 @@ impl Readers {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cursors_are_counted_and_bounded_and_closed_connections_make_room() {
+        let memory = NodeMemory::new(MEMORY_PARTS * 8 * size_of::<Cursor>());
+        let (readers, connection) = (Readers::new(&memory), Arc::<Connection>::default());
+        let admitted = (0..20).filter(|_| readers.admit_cursor(&connection));
+        assert_eq!(admitted.count(), 8);
+        readers.sweep();
+        assert_eq!(
+            memory.measure(),
+            Connection::BYTES + 8 * size_of::<Cursor>()
+        );
+        connection.closed_at.get_or_init(clock::now);
+        drop(connection);
+        readers.sweep();
+        assert_eq!(memory.measure(), 0);
+        assert!(readers.admit_cursor(&Arc::default()));
+    }
 
     #[test]
     fn empty_partitions_do_not_displace_the_one_that_has_records() {

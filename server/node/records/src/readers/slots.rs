@@ -50,18 +50,22 @@ impl<T, const N: usize> Default for Slots<T, N> {
 }
 
 impl<T, const N: usize> Slots<T, N> {
-    /// The item that `is_wanted`, which `make` makes if there is none. The search begins at `place`, and gives up
+    /// The item that `is_wanted`, which `make` may make if there is none. The search begins at `place`, and gives up
     /// after a few slots, so that a request with many more items than fit costs little.
     #[inline]
     pub(super) fn find_or_add(
         &self,
         place: usize,
         is_wanted: impl Fn(&T) -> bool,
-        make: impl Fn() -> T,
+        make: impl Fn() -> Option<T>,
     ) -> Option<&T> {
         const MAX_PROBES: usize = 16;
         for step in 0..MAX_PROBES.min(N) {
-            let item = self.slots[(place + step) % N].get_or_init(|| Box::new(make()));
+            let slot = &self.slots[(place + step) % N];
+            let added = || make().map(|new| slot.get_or_init(|| Box::new(new)));
+            let Some(item) = slot.get().or_else(added) else {
+                break;
+            };
             if is_wanted(item) {
                 return Some(item);
             }

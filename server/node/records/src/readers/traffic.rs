@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::Ordering::Relaxed;
 
+use highwater_diagnosis::samples::Sample;
 use highwater_diagnosis::traffic::{Cursor, LogRange, TopicLogs, Traffic, Untracked};
 use highwater_host::clock;
 use highwater_replication::cluster::topic_name::is_internal;
@@ -61,7 +62,7 @@ impl Readers {
         writers.sort_by_key(|it| (is_other(&it.topic), it.age_ms));
         writers.truncate(MAX_WRITERS);
         Traffic {
-            logs: logs(replicas, &cursors, first),
+            logs: logs(self, replicas, &cursors, first),
             cursors,
             has_all_cursors: untracked.is_empty(),
             untracked: (untracked.len() <= MAX_UNTRACKED).then(|| Vec::from_iter(untracked)),
@@ -120,7 +121,12 @@ impl Connection {
 }
 
 /// The led partitions: those of `first`, then those of topics that are read, then the others.
-fn logs(replicas: &ReplicaManager, cursors: &[Cursor], first: Option<&str>) -> Vec<TopicLogs> {
+fn logs(
+    readers: &Readers,
+    replicas: &ReplicaManager,
+    cursors: &[Cursor],
+    first: Option<&str>,
+) -> Vec<TopicLogs> {
     let read = BTreeSet::from_iter(cursors.iter().map(|cursor| cursor.topic.as_str()));
     let rank = |topic: &str| (Some(topic) != first, !read.contains(topic));
     let mut led = replicas.partitions();
@@ -132,7 +138,8 @@ fn logs(replicas: &ReplicaManager, cursors: &[Cursor], first: Option<&str>) -> V
     let mut topics = BTreeMap::<&str, Vec<_>>::new();
     for partition in led.iter().take(MAX_LOGS) {
         let topic = &*partition.topic_partition().topic;
-        let range = range(partition, read.contains(topic));
+        let ends = readers.ends.lock().report(partition, clock::now_ms());
+        let range = range(partition, read.contains(topic), ends);
         topics.entry(topic).or_default().push(range);
     }
     let logs = topics.into_iter().map(|(topic, partitions)| TopicLogs {
@@ -142,7 +149,7 @@ fn logs(replicas: &ReplicaManager, cursors: &[Cursor], first: Option<&str>) -> V
     logs.collect()
 }
 
-fn range(partition: &Partition, is_read: bool) -> LogRange {
+fn range(partition: &Partition, is_read: bool, ends: Vec<Sample>) -> LogRange {
     let log = partition.log();
     let (start, stable_end) = (log.log_start_offset(), log.last_stable_offset());
     let has_markers = is_read && has_markers(partition);
@@ -158,5 +165,6 @@ fn range(partition: &Partition, is_read: bool) -> LogRange {
         stable_end,
         has_markers,
         has_aborts: has_markers && has_aborts(),
+        ends: Some(ends),
     }
 }

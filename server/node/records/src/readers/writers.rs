@@ -49,9 +49,11 @@ impl Readers {
         let Some(open) = Open::of(ctx) else { return };
         let writer = open.writer.get_or_init(|| self.list_writer(ctx));
         let topic = Some(partition.topic_id());
-        let new = || Written {
-            topic,
-            ..Written::default()
+        let new = || {
+            Some(Written {
+                topic,
+                ..Written::default()
+            })
         };
         let Some(written) = (writer.topics).find_or_add(0, |it| it.topic == topic, new) else {
             return;
@@ -80,6 +82,8 @@ impl Readers {
 }
 
 impl Listed for Writer {
+    const BYTES: usize = size_of::<Self>() + MAX_TOPICS * size_of::<Written>();
+
     fn client(&self) -> &Client {
         &self.client
     }

@@ -4,6 +4,8 @@
 const CLIENTS_POLL_MS = 3000;
 /** How many lines the findings take above every page. */
 const MAX_HEADLINES = 3;
+/** How many partitions the facts of a topic list. The worst come first. */
+const MAX_STATUSES = 50;
 
 /** The groups that have a problem. */
 let troubledGroups = new Set();
@@ -47,12 +49,27 @@ function findingView(row) {
     row.who && h('dl', null, parts.flatMap(([label, text]) => [h('dt', null, label), h('dd', null, named(text))])));
 }
 
-function factView({title, lines}) {
-  return h('div', {class: 'fact'}, h('h4', null, named(title)), lines.length > 0 && h('ul', null, lines.map(line => h('li', null, named(line)))));
+/** What the doctor says of a group in a partition. */
+const statusView = row => !row?.status ? '–' : [
+  ['stalled', 'falling behind'].includes(row.status) ? badge('warn', '▲', row.status) : row.status,
+  row.position !== null && row.position !== row.committed && note(`fetched to ${numberText(row.position)}`),
+  row.next_record && note(named(`next: ${row.next_record}`))];
+
+const statusColumns = [['Partition', partitionLink], ['Group', row => named(row.group)], ['Lag', row => figure(row.lag)], ['Status', statusView, 'wide']];
+
+function factView({title, lines, rows}) {
+  const read = rows.filter(row => row.group !== null);
+  const statuses = read.length > 0 && table('statuses', statusColumns, '');
+  if (statuses) statuses.show(read.slice(0, MAX_STATUSES));
+  return h('div', {class: 'fact'}, h('h4', null, named(title)), lines.length > 0 && h('ul', null, lines.map(line => h('li', null, named(line)))),
+    statuses, read.length > MAX_STATUSES && note(plural(read.length - MAX_STATUSES, 'more row')));
 }
 
-/** The findings and the facts of a group or a topic, each hidden while there is none. Without `scope`, the findings of all clients. */
-function findingsCard(scope) {
+/**
+ * The findings and the facts of a group or a topic, each hidden while there is none. Without `scope`, the findings of all clients.
+ * A group's table of `lags` goes between the two, and gets the rows of the partitions.
+ */
+function findingsCard(scope, lags) {
   const [problem, rows, rest] = [problemLine(), h('div', {id: 'findings'}), h('p', {id: 'findings-note', class: 'small quiet'})];
   const element = card('Problems and notes', null, problem, rows, rest);
   element.hidden = Boolean(scope);
@@ -64,14 +81,16 @@ function findingsCard(scope) {
     if (!answer || (!getSelection().isCollapsed && [rows, facts].some(part => part.contains(getSelection().anchorNode)))) return;
     factsCard.hidden = !answer.facts?.length;
     // Ages change with every answer, which is not worth the highlight of `keyed`.
-    facts.replaceChildren(...(answer.facts || []).map(factView));
+    const sections = answer.facts || [];
+    facts.replaceChildren(...sections.map(section => factView(lags ? {...section, rows: []} : section)));
+    lags?.showStatuses(sections.flatMap(section => section.rows));
     keyed(rows, [...answer.rows.entries()], findingView);
     const more = answer.matching - answer.rows.length;
     say(rest, [!answer.matching && !answer.problems.length && 'None found.', more && `Run highwater doctor to see ${numberText(more)} more.`, answer.hidden].filter(Boolean).join(' '));
     rest.hidden = !rest.textContent;
     element.hidden = Boolean(scope) && !answer.matching;
   }, problem, {every: CLIENTS_POLL_MS});
-  return h('div', {class: 'diagnosis'}, element, factsCard);
+  return h('div', {class: 'diagnosis'}, element, lags, factsCard);
 }
 
 const clientColumns = [

@@ -69,12 +69,21 @@ function groupPage(query) {
     ] : []);
     if (group && group.lag !== null) lag.add(Date.now(), group.lag);
   };
-  const lags = list('Lag by partition', 'group', lagColumns, 'The group has no offsets, and nothing is assigned.', {id: 'lags', of: name, draw, problem});
+  let statuses = new Map();
+  const drawStatus = cell => {
+    cell.replaceChildren(h('div', null, statusView(statuses.get(cell.dataset.status))));
+    return cell;
+  };
+  const status = ['Status', row => drawStatus(h('div', {'data-status': `${row.topic}-${row.partition}`})), 'wide'];
+  const lags = list('Lag by partition', 'group', about.no_read ? lagColumns : [...lagColumns, status], 'The group has no offsets, and nothing is assigned.', {id: 'lags', of: name, draw, problem});
+  lags.showStatuses = rows => {
+    statuses = new Map(rows.map(row => [`${row.topic}-${row.partition}`, row]));
+    lags.querySelectorAll('[data-status]').forEach(drawStatus);
+  };
   draw(null);
   return [
     title('Group', name, reset), problem, done, h('div', {class: 'glance'}, glance, lag),
-    findingsCard({group: name}),
-    lags,
+    findingsCard({group: name}, lags),
     members,
     rebalancesCard(name),
     settingsCard({group: name}),

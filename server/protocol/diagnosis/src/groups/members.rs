@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::samples::Sample;
 use crate::{About, Client, Resource, Viewer};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,6 +91,11 @@ pub struct Commit {
     pub age_ms: u64,
     /// For at least so long the offset has been the same. Some clients commit it again every few seconds.
     pub unchanged_ms: u64,
+    /// The offsets before this one, each with the age of its first commit. Empty from a broker of 0.1.25 or earlier.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub earlier: Vec<Sample>,
+    /// By how much the offset last moved; 0 if that is unknown.
+    pub step: i64,
 }
 
 impl Member {
@@ -103,7 +109,16 @@ impl GroupDetails {
     /// The size, in items of about 100 bytes of a report.
     pub fn items(&self) -> usize {
         let of_member = |it: &Member| 3 + it.topics.len() + it.owned.len() + it.partitions / 16;
-        self.members.iter().map(of_member).sum::<usize>() + self.commits.len() + self.unowned.len()
+        let commits = self
+            .commits
+            .iter()
+            .map(|commit| 1 + commit.earlier.len() / 5);
+        self.members
+            .iter()
+            .map(of_member)
+            .chain(commits)
+            .sum::<usize>()
+            + self.unowned.len()
     }
 
     pub(super) fn restrict(&mut self, viewer: &Viewer<'_>) {

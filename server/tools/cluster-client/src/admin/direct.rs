@@ -53,6 +53,13 @@ impl Direct {
         Self::new(host, port, &self.config)
     }
 
+    /// A second connection to the same address.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn another(&self) -> Self {
+        self.at(&self.host, self.port)
+    }
+
     /// `HOST:PORT`.
     pub fn address(&self) -> &str {
         self.client.address()

@@ -18,7 +18,8 @@ use std::sync::{Arc, Weak};
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use highwater_client::{Client, ClientConfig};
-use highwater_diagnosis::outages::{GROUPS_TOPIC, TopicOutage, Trouble};
+use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
+use highwater_diagnosis::outages::{TopicOutage, Trouble};
 use highwater_diagnosis::{Query, transport};
 use parking_lot::Mutex;
 use tokio::time::{MissedTickBehavior, interval, sleep};
@@ -96,7 +97,7 @@ pub fn note_topic(topic: &str) {
 
 /// Notes the group that the command works on now.
 pub(crate) fn note_group(group: &str) {
-    note_topic(GROUPS_TOPIC);
+    note_topic(GROUP_METADATA_TOPIC);
     with_watch(|watch| watch.state.group = Some(group.to_owned()));
 }
 

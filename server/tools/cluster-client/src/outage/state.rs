@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_diagnosis::outages::{GROUPS_TOPIC, NO_CONTROLLER, Outages};
+use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
+use highwater_diagnosis::outages::{NO_CONTROLLER, Outages};
 use highwater_diagnosis::{Query, transport};
 use kafka_protocol::messages::DescribeClusterResponse;
 
@@ -294,8 +295,8 @@ impl State {
         }
         let outages = self.newest_view().and_then(|view| view.outages.as_ref());
         let topics = outages.into_iter().flat_map(|outages| &outages.topics);
-        let own =
-            topics.filter(|outage| outage.topic != GROUPS_TOPIC || outage.group == self.group);
+        let own = topics
+            .filter(|outage| outage.topic != GROUP_METADATA_TOPIC || outage.group == self.group);
         sentences.extend(own.map(ToString::to_string));
         sentences
     }

@@ -1,6 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_diagnosis::outages::{GROUPS_TOPIC, Outages};
+use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
+use highwater_diagnosis::outages::Outages;
 use highwater_diagnosis::transport;
 
 use super::state::{Address, Answer, Member, State, TICK, View, WaitKind};
@@ -118,10 +119,10 @@ fn the_query_of_a_command_on_many_topics_stays_within_a_nodes_limit() {
     let mut state = State::default();
     state.group = Some("g".repeat(i16::MAX as usize));
     state.topics = (0..2000).map(|number| format!("{number:0249}")).collect();
-    state.topics.insert(GROUPS_TOPIC.to_owned());
+    state.topics.insert(GROUP_METADATA_TOPIC.to_owned());
     let mut query = received(&state.query()).unwrap();
     let named = query.only_outages_of.replace(state.topics).unwrap();
-    assert!(named.contains(GROUPS_TOPIC));
+    assert!(named.contains(GROUP_METADATA_TOPIC));
     assert!(
         received(&query)
             .unwrap_err()

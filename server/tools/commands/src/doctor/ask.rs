@@ -6,20 +6,27 @@ use futures_util::future::join_all;
 use highwater_cluster_client::admin::{Direct, KafkaError, requests};
 use highwater_diagnosis::text::quoted;
 use highwater_diagnosis::{Query, transport};
-use highwater_doctor::Scope;
+use highwater_doctor::{Scope, follow_up};
 use kafka_protocol::messages::ListGroupsRequest;
 
-use super::survey::{Answer, cluster_of};
+use super::survey::{Answer, Survey, cluster_of};
 
 /// The first version of DescribeCluster that lists fenced brokers.
 const FENCED_FROM: i16 = 2;
 
+/// The reports of all brokers, with the records at which groups stand, and the connections that have answered.
+pub(super) async fn survey(bootstrap: Vec<Direct>, scope: &Scope) -> (Survey, Vec<Direct>) {
+    let (answers, connections) = everywhere(bootstrap, &scope.query()).await;
+    let mut survey = Survey::of(&answers);
+    if let Some(query) = follow_up(&survey.reports, scope) {
+        survey.add_stored(&each(&connections, &query).await);
+    }
+    (survey, connections)
+}
+
 /// Asks the bootstrap addresses, and then the others that the cluster advertises. Also returns the connections that
 /// have answered.
-pub(super) async fn everywhere(
-    mut connections: Vec<Direct>,
-    query: &Query,
-) -> (Vec<Answer>, Vec<Direct>) {
+async fn everywhere(mut connections: Vec<Direct>, query: &Query) -> (Vec<Answer>, Vec<Direct>) {
     let mut answers = each(&connections, query).await;
     let mut asked = BTreeSet::from_iter(answers.iter().map(|answer| answer.address.clone()));
     let brokers = cluster_of(&answers)

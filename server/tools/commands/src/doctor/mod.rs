@@ -2,6 +2,7 @@
 
 mod ask;
 mod print;
+mod quorum;
 mod survey;
 
 use std::io::Write;
@@ -9,7 +10,7 @@ use std::io::Write;
 use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::Direct;
-use highwater_doctor::{Finding, Scope, Section, Severity, examine, facts};
+use highwater_doctor::{Finding, Scope, Section, Severity, examine, facts, is_thorough};
 use serde::Serialize;
 
 use self::survey::{NotAsked, Survey};
@@ -21,11 +22,11 @@ const CLIENT_ID: &str = "highwater-doctor";
 
 #[derive(Debug, Args)]
 pub(crate) struct DoctorArguments {
-    /// Show this group's members and offsets, and only the findings that concern it
+    /// Show this group's members and offsets, and let only its findings set the exit code
     #[arg(short, long, value_name = "GROUP")]
     group: Option<String>,
 
-    /// Show this topic's readers and writers, and only the findings that concern it
+    /// Show this topic's readers and writers, and let only its findings set the exit code
     #[arg(short, long, value_name = "TOPIC")]
     topic: Option<String>,
 
@@ -45,15 +46,23 @@ pub(crate) struct DoctorArguments {
 #[derive(Debug, Default, Serialize)]
 struct Diagnosis {
     findings: Vec<Finding>,
+    /// Those that are not known to concern the group or topic. They do not change the exit code.
+    other_findings: Vec<Finding>,
     /// The brokers that gave a report.
     asked: Vec<i32>,
     not_asked: Vec<NotAsked>,
-    /// Sentences on what may be harmless, and on what the result leaves out.
+    /// Sentences on what is past or a mere fact, and on what the result leaves out.
     notes: Vec<String>,
     /// Whether one of the notes tells of a problem.
     has_noted_problem: bool,
     /// What is going on in the group or topic that was asked about.
     facts: Vec<Section>,
+    /// Whether the brokers that were asked have left out nothing that the rules need.
+    #[serde(skip)]
+    is_thorough: bool,
+    /// Whether the caller lacks Describe on the cluster.
+    #[serde(skip)]
+    is_restricted: bool,
 }
 
 impl Diagnosis {
@@ -67,12 +76,8 @@ impl Diagnosis {
         let examination = examine(&reports, scope);
         findings.extend(examination.findings);
         notes.extend(examination.remarks.iter().map(Finding::sentence));
-        if examination.has_others {
-            notes.push(
-                "There are other findings, which are shown without --group and --topic.".to_owned(),
-            );
-        }
-        if reports.iter().any(|report| report.is_restricted) {
+        let is_restricted = reports.iter().any(|report| report.is_restricted);
+        if is_restricted {
             notes.push(
                 "Other users' clients are hidden, because you lack Describe on the cluster."
                     .to_owned(),
@@ -87,6 +92,8 @@ impl Diagnosis {
         let knows_outages = reports.iter().any(|report| report.outages.is_some());
         if !knows_outages && !reports.is_empty() {
             notes.push("The quorum, leaders and ISR were not checked, because the brokers are of an earlier release.".to_owned());
+        } else if !is_thorough(&reports) {
+            notes.push("The lag was not checked in full, because a broker is of an earlier release or has more offsets than it reports.".to_owned());
         }
         let asked = reports.iter().map(|report| report.broker).collect();
         Diagnosis {
@@ -96,6 +103,9 @@ impl Diagnosis {
             notes,
             has_noted_problem,
             facts: facts(&reports, scope),
+            other_findings: examination.others,
+            is_thorough: is_thorough(&reports),
+            is_restricted,
         }
     }
 
@@ -117,7 +127,7 @@ impl ShortCommand for DoctorArguments {
         let properties = self.connection.properties()?;
         let address = self.connection.live_address().await?;
         let address = address.unwrap_or_else(|| self.connection.address());
-        let bootstrap = Direct::to_each(&address, &properties, CLIENT_ID)?;
+        let bootstrap = || Direct::to_each(&address, &properties, CLIENT_ID);
         let least_severe = if self.problems_only {
             Severity::Problem
         } else {
@@ -127,8 +137,21 @@ impl ShortCommand for DoctorArguments {
             group: self.group,
             topic: self.topic,
         };
-        let (answers, connections) = ask::everywhere(bootstrap, &scope.query()).await;
-        let mut diagnosis = Diagnosis::of(Survey::of(&answers), &scope);
+        let (survey, connections) = ask::survey(bootstrap()?, &scope).await;
+        let knows_quorum = survey.reports.iter().any(|report| report.outages.is_some());
+        let mut diagnosis = Diagnosis::of(survey, &scope);
+        if knows_quorum
+            && diagnosis.is_well(Severity::Problem)
+            && !Box::pin(quorum::is_alive(&connections, diagnosis.is_restricted)).await
+        {
+            diagnosis = Diagnosis::of(ask::survey(bootstrap()?, &scope).await.0, &scope);
+            if diagnosis.is_well(Severity::Problem) {
+                diagnosis.has_noted_problem = true;
+                diagnosis
+                    .notes
+                    .push("A majority of the controller quorum has not answered.".to_owned());
+            }
+        }
         if diagnosis.is_well(least_severe) {
             let unknown = ask::unknown_names(&connections, &scope).await;
             diagnosis.has_noted_problem = !unknown.as_ref().is_ok_and(Vec::is_empty);

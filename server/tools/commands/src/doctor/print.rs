@@ -2,29 +2,21 @@
 
 use std::io::{self, Write};
 
-use highwater_diagnosis::text::{duration, quoted};
+use highwater_diagnosis::text::{counted, duration, quoted};
 
-use highwater_doctor::{Finding, Severity};
+use highwater_doctor::{Finding, Section, Severity};
 
 use super::Diagnosis;
 use crate::printable::cell;
 
 pub(super) fn diagnosis(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-    for section in &diagnosis.facts {
-        writeln!(out, "{}", cell(&section.title))?;
-        (section.lines.iter()).try_for_each(|line| writeln!(out, "  {}", cell(line)))?;
+    for line in diagnosis.facts.iter().flat_map(Section::text) {
+        writeln!(out, "{}", cell(&line))?;
     }
     if !diagnosis.facts.is_empty() {
         writeln!(out)?;
     }
-    for finding in &diagnosis.findings {
-        let rows = [
-            ("Who:", &*finding.who),
-            ("Observed:", &finding.observed),
-            ("Change:", &finding.change),
-        ];
-        paragraph(&heading(finding), &rows, out)?;
-    }
+    findings(&diagnosis.findings, out)?;
     for missing in &diagnosis.not_asked {
         let heading = match missing.broker {
             Some(id) => format!("Could not ask broker {id} at {}", missing.address),
@@ -39,8 +31,26 @@ pub(super) fn diagnosis(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Resul
             out,
         )?;
     }
+    if !diagnosis.other_findings.is_empty() {
+        writeln!(
+            out,
+            "There are other findings, which may be related and do not change the exit code:\n"
+        )?;
+        findings(&diagnosis.other_findings, out)?;
+    }
     writeln!(out, "{}", summary(diagnosis))?;
     (diagnosis.notes.iter()).try_for_each(|note| writeln!(out, "{}", cell(note)))
+}
+
+fn findings(all: &[Finding], out: &mut dyn Write) -> io::Result<()> {
+    all.iter().try_for_each(|finding| {
+        let rows = [
+            ("Who:", &*finding.who),
+            ("Observed:", &finding.observed),
+            ("Change:", &finding.change),
+        ];
+        paragraph(&heading(finding), &rows, out)
+    })
 }
 
 fn paragraph(heading: &str, rows: &[(&str, &str)], out: &mut dyn Write) -> io::Result<()> {
@@ -77,21 +87,27 @@ fn summary(diagnosis: &Diagnosis) -> String {
     let notes = findings
         .filter(|it| it.severity != Severity::Problem)
         .count();
-    let mut problems = match diagnosis.findings.len() - notes {
-        0 if diagnosis.has_noted_problem && notes == 0 => "only the following".to_owned(),
-        0 if !diagnosis.is_complete() && notes == 0 => {
+    let mut problems = match (diagnosis.findings.len() - notes, notes) {
+        (0, 0) if diagnosis.has_noted_problem => "only the following".to_owned(),
+        (0, 0) if !diagnosis.is_complete() || !diagnosis.is_thorough => {
             "nothing, but could not look everywhere".to_owned()
         }
-        0 => "no problems".to_owned(),
-        1 => "1 problem".to_owned(),
-        count => format!("{count} problems"),
+        (0, 0) if !diagnosis.other_findings.is_empty() => "no problems under this name".to_owned(),
+        (0, 0) if diagnosis.is_restricted => "no problems in what you may describe".to_owned(),
+        (0, 0) => "no problems".to_owned(),
+        (0, notes) => counted(notes, "note"),
+        (problems, 0) => counted(problems, "problem"),
+        (problems, notes) => format!(
+            "{} and {}",
+            counted(problems, "problem"),
+            counted(notes, "note")
+        ),
     };
-    if notes > 0 {
-        let notes = format!("{notes} note{}", if notes == 1 { "" } else { "s" });
-        problems = match problems.as_str() {
-            "no problems" => notes,
-            _ => format!("{problems} and {notes}"),
-        };
+    if !diagnosis.other_findings.is_empty() {
+        problems += &format!(
+            ", besides {}",
+            counted(diagnosis.other_findings.len(), "other finding")
+        );
     }
     match (diagnosis.asked.len(), diagnosis.not_asked.len()) {
         (0, _) => "No broker could be asked.".to_owned(),

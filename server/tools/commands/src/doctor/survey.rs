@@ -113,6 +113,27 @@ impl Survey {
         survey.reports = reports.into_values().map(|(_, report)| report).collect();
         survey
     }
+
+    /// Adds the answers to the second query.
+    pub(super) fn add_stored(&mut self, answers: &[Answer]) {
+        for answer in answers {
+            match report_in(answer, cluster_of(answers)) {
+                Ok(second) => {
+                    if let Some(first) = self
+                        .reports
+                        .iter_mut()
+                        .find(|first| first.broker == second.broker)
+                    {
+                        first.stored = second.stored;
+                    }
+                }
+                Err((reason, _)) => self.notes.push(format!(
+                    "{} did not describe its records: {reason}",
+                    answer.address
+                )),
+            }
+        }
+    }
 }
 
 fn address_of(broker: &DescribeClusterBroker) -> String {

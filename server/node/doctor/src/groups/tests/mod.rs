@@ -319,8 +319,8 @@ fn a_finding_says_when_its_group_is_a_guess() {
 }
 
 #[test]
-fn a_job_may_run_on_a_schedule_in_a_group_of_its_own() {
-    for (period, others, is_found) in [(30, 0, false), (30, 1, true), (12, 0, false), (3, 0, true)]
+fn jobs_and_tests_may_follow_each_other_in_a_group_of_their_own() {
+    for (period, others, is_found) in [(30, 0, false), (30, 1, true), (12, 0, false), (3, 0, false)]
     {
         let runs = (0..5).flat_map(|it| [(period * it, it, Joined), (period * it + 2, it, Left)]);
         let mut report = report(period * 5, &Vec::from_iter(runs));
@@ -378,8 +378,5 @@ fn a_job_that_commits_progress_may_leave_a_partition_for_later() {
             change.held[0].partitions.push((1, Some(index * step)));
         }
         assert_finds(&report, is_found.then_some(GroupCause::DyingAtOffset));
-        let reports = [report];
-        let noted = examine(&reports, &Scope::default()).remarks;
-        assert_eq!(noted.len(), usize::from(!is_found));
     }
 }

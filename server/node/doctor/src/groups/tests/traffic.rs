@@ -8,8 +8,8 @@ use highwater_diagnosis::traffic::*;
 use highwater_diagnosis::{About, Client, Event, MaskKey, Report, Resource, Viewer, What};
 
 use crate::GroupCause::{self, *};
-use crate::Severity::{self, Doubtful, Note, Problem, Usual};
-use crate::{Cause, Scope, examine, facts};
+use crate::Severity::{self, Fact, Note, Problem};
+use crate::{Cause, Finding, Scope, Section, examine, facts};
 
 /// How long ago the group became stable, and its member started.
 pub(super) const AGE_MS: u64 = 100_000;
@@ -63,8 +63,8 @@ pub(super) struct World {
     pub(super) rebalances: Vec<Rebalance>,
     pub(super) cursors: Vec<Cursor>,
     pub(super) untracked: Option<Vec<Untracked>>,
-    log: LogRange,
-    events: Vec<Event>,
+    pub(super) log: LogRange,
+    pub(super) events: Vec<Event>,
 }
 
 impl World {
@@ -140,7 +140,7 @@ impl World {
             writers: Vec::new(),
             logs: vec![TopicLogs {
                 topic: "orders".to_owned(),
-                partitions: vec![self.log],
+                partitions: vec![self.log.clone()],
             }],
         });
         report
@@ -180,6 +180,19 @@ impl World {
     }
 }
 
+/// The facts and the findings about the group, with single spaces.
+pub(super) fn text(report: Report) -> String {
+    let reports = [report];
+    let mut lines = Vec::from_iter(facts(&reports, &scope()).iter().flat_map(Section::text));
+    lines.extend(
+        examine(&reports, &scope())
+            .findings
+            .iter()
+            .map(Finding::sentence),
+    );
+    Vec::from_iter(lines.iter().flat_map(|line| line.split_whitespace())).join(" ")
+}
+
 pub(super) fn scope() -> Scope {
     Scope {
         group: Some("billing".to_owned()),
@@ -188,50 +201,9 @@ pub(super) fn scope() -> Scope {
 }
 
 #[test]
-fn a_member_that_stops_fetching_counts_more_the_longer_it_does() {
-    for (stopped_ms, poll_interval_ms, severity) in [
-        (9000, 300_000, None),
-        (12_000, 300_000, Some(Doubtful)),
-        (30_000, 300_000, Some(Note)),
-        (30_000, 20_000, Some(Note)),
-    ] {
-        let mut world = World::committed(Some(37), stopped_ms);
-        world.cursors[0].fetch_age_ms = stopped_ms;
-        world.details.members[0].rebalance_timeout_ms = poll_interval_ms;
-        world.assert_tells(&Vec::from_iter(severity.map(|it| (StuckAtOffset, it))));
-    }
-}
-
-#[test]
-fn a_member_may_work_off_what_it_has_fetched_or_commit_rarely() {
-    let mut world = World::committed(Some(37), 1000);
-    world.cursors[0].fetch_age_ms = 90_000;
-    world.assert_tells(&[]);
-    World::committed(Some(37), 90_000).assert_tells(&[(StuckAtOffset, Doubtful)]);
-    World::committed(None, 0).assert_tells(&[(NoCommits, Doubtful)]);
-}
-
-#[test]
-fn a_few_attempts_at_a_record_do_not_count() {
-    for (first_age_ms, severity) in [(11_000, Doubtful), (31_000, Problem)] {
-        let mut world = World::committed(Some(37), first_age_ms);
-        world.cursors[0].repetition = Some(Repetition {
-            offset: 37,
-            count: 9,
-            first_age_ms,
-            age_ms: 0,
-        });
-        world.assert_tells(&[(StuckAtOffset, severity)]);
-        // Another group's consumer with the same client id has read everything.
-        world.cursors.push(cursor(2, 0, Origin::Own));
-        world.assert_tells(&[(StuckAtOffset, severity)]);
-    }
-}
-
-#[test]
 fn a_commit_may_stop_short_of_a_marker_but_not_of_a_record() {
-    let mut world = World::committed(Some(49), 90_000);
-    world.assert_tells(&[(CommitsOneShort, Doubtful)]);
+    let mut world = World::committed(Some(49), 20_000);
+    world.assert_tells(&[(CommitsOneShort, Fact)]);
     let mut again = cursor(2, 49, Origin::Own);
     again.start.age_ms = 5000;
     world.cursors.push(again);
@@ -245,7 +217,7 @@ fn a_start_at_the_end_is_a_groups_only_if_no_other_start_can_be() {
     let [at_end, at_start] = [cursor(1, 50, Origin::End), cursor(2, 0, Origin::Query)];
     World::new_group_at(vec![at_end.clone()]).assert_tells(&[(StartedAtEnd, Note)]);
     World::new_group_at(vec![at_end.clone(), at_start.clone()])
-        .assert_tells(&[(StartedAtEnd, Doubtful), (NoCommits, Doubtful)]);
+        .assert_tells(&[(StartedAtEnd, Fact)]);
     let stranger = Cursor {
         client: client("audit"),
         ..at_start
@@ -257,12 +229,8 @@ fn a_start_at_the_end_is_a_groups_only_if_no_other_start_can_be() {
 fn a_group_that_has_committed_the_end_has_skipped_nothing() {
     let mut world = World::committed(Some(50), 2 * AGE_MS);
     world.cursors = vec![cursor(1, 50, Origin::Own)];
-    world.assert_tells(&[(ResumedAtEnd, Usual)]);
-    assert!(
-        examine(&[world.report()], &Scope::default())
-            .remarks
-            .is_empty()
-    );
+    world.assert_tells(&[]);
+    assert!(text(world.report()).contains("overrides auto.offset.reset"));
 }
 
 fn with_spare_member() -> World {
@@ -303,24 +271,28 @@ fn more_partitions_help_neither_beside_a_dead_member_nor_in_a_shared_group() {
 #[test]
 fn heartbeats_tell_a_member_that_is_gone_from_one_that_does_not_poll() {
     for (waited_ms, silent_ms, severity, words) in [
-        (12_000, 1000, Doubtful, "busy"),
-        (30_000, 1000, Note, "does not poll"),
-        (14_000, 14_000, Doubtful, "long heartbeat.interval.ms"),
-        (20_000, 23_000, Problem, "killed"),
+        (12_000, 1000, None, "waits for it to join"),
+        (30_000, 1000, Some(Note), "does not poll"),
+        (14_000, 14_000, None, "last heard 14 s ago"),
+        (20_000, 23_000, Some(Problem), "killed"),
     ] {
         let mut world = with_spare_member();
         (world.details.is_stable, world.details.state_age_ms) = (false, waited_ms);
         let member = &mut world.details.members[0];
         (member.silent_ms, member.is_overdue) = (silent_ms, silent_ms > 22_500);
         member.awaited = Some((Awaited::Join, 200_000));
-        world.assert_tells(&[(AwaitedMember, severity)]);
-        assert!(format!("{:?}", examine(&[world.report()], &scope())).contains(words));
+        world.assert_tells(
+            severity
+                .map(|severity| (AwaitedMember, severity))
+                .as_slice(),
+        );
+        assert!(text(world.report()).contains(words));
     }
 }
 
 #[test]
 fn a_reader_that_fetches_clears_a_member_whatever_another_with_its_id_does() {
-    let mut world = World::committed(Some(47), 40_000);
+    let mut world = World::committed(Some(47), 70_000);
     world.cursors[0].delivered = vec![(50, 0)];
     world.cursors.push(Cursor {
         fetch_age_ms: 90_000,
@@ -330,21 +302,10 @@ fn a_reader_that_fetches_clears_a_member_whatever_another_with_its_id_does() {
 }
 
 #[test]
-fn a_member_may_work_off_one_fetch_until_its_poll_is_due() {
-    for (poll_interval_ms, severity) in [(300_000, Doubtful), (40_000, Note)] {
-        let mut world = World::committed(Some(20), 50_000);
-        world.details.members[0].rebalance_timeout_ms = poll_interval_ms;
-        let reader = &mut world.cursors[0];
-        (reader.position, reader.fetch_age_ms, reader.delivered) = (0, 60_000, vec![(1, 60_000)]);
-        world.assert_tells(&[(StuckAtOffset, severity)]);
-    }
-}
-
-#[test]
 fn a_hidden_topic_changes_nothing_about_a_stuck_member() {
-    let mut world = World::committed(Some(37), 40_000);
-    world.cursors[0].fetch_age_ms = 40_000;
-    for (progress_age_ms, findings) in [(40_000, 1), (1000, 0)] {
+    let mut world = World::committed(Some(37), 70_000);
+    world.cursors[0].fetch_age_ms = 70_000;
+    for (progress_age_ms, findings) in [(70_000, 1), (1000, 0)] {
         world.details.members[0].standstill_ms = Some(progress_age_ms);
         let mut report = world.report();
         report.groups.groups[0].topics.push("secret".to_owned());
@@ -363,7 +324,7 @@ fn a_partition_that_is_being_handed_over_is_not_a_new_one() {
     let mut world = World::committed(Some(20), 1000);
     let member = &mut world.details.members[0];
     world.details.unowned = std::mem::take(&mut member.owned);
-    world.assert_tells(&[(UnownedPartitions, Doubtful)]);
+    world.assert_tells(&[]);
     world.cursors.clear();
     world.assert_tells(&[(UnownedPartitions, Note)]);
 }
@@ -389,50 +350,6 @@ fn a_tool_that_commits_is_no_second_consumer() {
 }
 
 #[test]
-fn only_a_producer_that_is_known_not_to_have_written_is_told_to_flush() {
-    for (has_written, has_all_writers, remarks) in
-        [(false, true, 1), (true, true, 0), (false, false, 0)]
-    {
-        let mut world = World::committed(Some(50), 1000);
-        world.events.push(Event {
-            client: client("producer-1"),
-            about: About::topic("orders"),
-            what: What::SoughtTopic,
-            is_connected: false,
-            ..World::new_group_at(Vec::new()).events.remove(0)
-        });
-        let mut report = world.report();
-        let traffic = report.traffic.as_mut().unwrap();
-        traffic.has_all_writers = has_all_writers;
-        traffic.writers.extend(has_written.then(|| Writer {
-            client: client("producer-1"),
-            topic: "orders".to_owned(),
-            age_ms: 2 * AGE_MS,
-            ..Writer::default()
-        }));
-        assert_eq!(examine(&[report], &Scope::default()).remarks.len(), remarks);
-    }
-}
-
-#[test]
-fn a_tool_that_looks_at_an_empty_topic_is_not_taken_for_its_producer() {
-    for (id, is_named) in [("inspector", false), ("producer-1", true)] {
-        let mut world = World::new_group_at(Vec::new());
-        world.log = LogRange::default();
-        let event = &mut world.events[0];
-        (event.client, event.about) = (client(id), About::topic("orders"));
-        (event.what, event.is_connected) = (What::SoughtTopic, false);
-        let scope = Scope {
-            group: None,
-            topic: Some("orders".to_owned()),
-        };
-        let remarks = examine(&[world.report()], &scope).remarks;
-        assert_eq!(remarks[0].cause, Cause::NeverWrote);
-        assert_eq!(remarks[0].sentence().contains(id), is_named);
-    }
-}
-
-#[test]
 fn the_facts_say_where_a_reader_started_and_what_it_waits_for() {
     let mut world = World::committed(Some(37), 2 * AGE_MS);
     world.cursors = vec![Cursor {
@@ -440,16 +357,11 @@ fn the_facts_say_where_a_reader_started_and_what_it_waits_for() {
         max_wait_ms: 5000,
         ..cursor(1, 37, Origin::Own)
     }];
-    let sections = facts(&[world.report()], &scope());
-    assert_eq!(
-        sections[2].title,
-        "Partition 0 of \"orders\": the log starts at 0 and ends at 50"
-    );
-    let text = sections[2].lines.join("\n");
+    let text = text(world.report());
     for fact in [
-        "its lag is 13",
+        "0 0 50 billing 50 37 13 behind",
         "in group \"billing\"",
-        "37, the group's commit",
+        "at the group's commit",
         "5 s for 9000 bytes",
     ] {
         assert!(text.contains(fact), "no {fact:?} in {text}");
@@ -459,4 +371,23 @@ fn the_facts_say_where_a_reader_started_and_what_it_waits_for() {
         ..world.report()
     };
     assert_eq!(facts(&[old], &scope()).last().unwrap().title, "Left out");
+}
+
+#[test]
+fn a_consumer_may_wait_for_a_batch_that_is_filling() {
+    for (write_age_ms, has_records, findings) in
+        [(9000, false, 1), (200, false, 0), (9000, true, 0)]
+    {
+        let mut world = World::committed(None, 0);
+        let reader = &mut world.cursors[0];
+        (reader.position, reader.min_bytes, reader.max_wait_ms) = (0, 100_000, 10_000);
+        reader.delivered.retain(|_| has_records);
+        let mut report = world.report();
+        report.traffic.as_mut().unwrap().writers.push(Writer {
+            topic: "orders".to_owned(),
+            age_ms: write_age_ms,
+            ..Writer::default()
+        });
+        assert_eq!(examine(&[report], &scope()).findings.len(), findings);
+    }
 }

@@ -1,0 +1,101 @@
+//! Makes sure that the quorum has outlived the start of the command.
+//!
+//! Brokers call a controller lost only after seconds of silence, and a controller takes as long to notice that it has
+//! lost its majority. So their reports alone would call a cluster healthy that has just lost its quorum.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
+use highwater_cluster_client::admin::Direct;
+use highwater_diagnosis::outages::Outages;
+use highwater_diagnosis::{Query, transport};
+use highwater_host::clock;
+use highwater_wire::strings::text;
+use kafka_protocol::messages::DescribeQuorumRequest;
+use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use tokio::time::sleep;
+
+/// Enough for an election between continents.
+const PATIENCE: Duration = Duration::from_secs(10);
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// Waits for a sign of life, or until a broker reports the loss. DescribeQuorum takes Describe on the cluster, so a
+/// caller who `is_restricted` has to do with a broker hearing from the active controller.
+pub(super) async fn is_alive(brokers: &[Direct], is_restricted: bool) -> bool {
+    tokio::select! {
+        () = majority_answers(brokers), if !is_restricted => true,
+        is_heard = watch(brokers, is_restricted) => is_heard,
+        () = sleep(PATIENCE) => false,
+    }
+}
+
+/// Returns `false` once a broker lacks a controller, and `true` once one hears from it, if that `is_enough`.
+async fn watch(brokers: &[Direct], is_enough: bool) -> bool {
+    let began = clock::now();
+    loop {
+        sleep(PAUSE).await;
+        let waited = began.elapsed();
+        for outages in join_all(brokers.iter().map(outages)).await.iter().flatten() {
+            let is_heard = outages
+                .silence_ms
+                .is_none_or(|ms| Duration::from_millis(ms) < waited);
+            if outages.lacks_controller || (is_enough && is_heard) {
+                return !outages.lacks_controller;
+            }
+        }
+    }
+}
+
+/// A broker that has just stopped gives no sign either way.
+async fn outages(broker: &Direct) -> Option<Outages> {
+    let request = |_| transport::request(&Query::brief(Vec::new()));
+    let response = broker.call_unwatched(0..=1, request).await.ok()?;
+    transport::report_of(&response).ok()?.outages
+}
+
+async fn majority_answers(brokers: &[Direct]) {
+    // A request that waits for a controller holds up its connection.
+    let brokers = Vec::from_iter(brokers.iter().map(Direct::another));
+    let mut first = None;
+    for broker in brokers.iter().cycle() {
+        if let Some(heard) = heard(broker).await {
+            // Another leader has another clock, but has had a majority since.
+            let (epoch, began_ms) = *first.get_or_insert((heard.epoch, heard.now_ms));
+            if heard.epoch > epoch || heard.majority_ms >= began_ms {
+                return;
+            }
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+/// Times on the clock of the active controller.
+struct Heard {
+    epoch: i32,
+    now_ms: i64,
+    /// Since this time, more than half of the voters have answered.
+    majority_ms: i64,
+}
+
+/// `None` while no active controller answers.
+async fn heard(broker: &Direct) -> Option<Heard> {
+    let topic = TopicData::default()
+        .with_topic_name(text(CLUSTER_METADATA_TOPIC).into())
+        .with_partitions(vec![PartitionData::default()]);
+    let request = |_| DescribeQuorumRequest::default().with_topics(vec![topic]);
+    let response = broker.call_unwatched(1..=1, request).await.ok()?;
+    let quorum = response.topics.first()?.partitions.first()?;
+    let mut times = Vec::from_iter(
+        quorum
+            .current_voters
+            .iter()
+            .map(|voter| voter.last_fetch_timestamp),
+    );
+    times.sort_unstable_by(|one, other| other.cmp(one));
+    Some(Heard {
+        epoch: quorum.leader_epoch,
+        now_ms: *times.first()?,
+        majority_ms: times[times.len() / 2],
+    })
+}

@@ -32,7 +32,7 @@ const FAULTS: &[Fault] = &[
     (3, "hold_follower", FOLLOWER, &["orders", "out of sync", "Missing: broker 3"], "release_follower"),
     (3, "cut_link", r#"{"broker": 2, "peer": "clients"}"#, &[r#""broker":2"#, r#""is_fenced":false"#], "heal_links"),
     (3, "cut_link", r#"{"broker": 2, "peer": "brokers"}"#, &["too_few_replicas", "orders"], "heal_links"),
-    (1, "cut_link", r#"{"broker": 2, "peer": "controller"}"#, &["no_leader", "reaches the controllers"], "heal_links"),
+    (1, "cut_link", r#"{"broker": 2, "peer": "controller"}"#, &["no_leader", "out of reach of broker 2"], "heal_links"),
     (2, "delay_link", r#"{"broker": 2, "peer": 3, "ms": 20000}"#, &["too_few_replicas", "broker 3"], "heal_links"),
     (3, "hold_requests", r#"{"api": "Fetch", "count": 9999}"#, &["stuck_at_offset", "orders"], "clear_request_faults"),
 ];

@@ -18,8 +18,6 @@ fn start(cluster: &Cluster, role: &str) -> Running {
 #[test]
 fn each_way_of_getting_nowhere_is_named_with_its_severity() {
     let cases: [(&str, &[&str]); 12] = [
-        ("one_by_one", &["short_lived_members", "note"]),
-        ("too_slow", &["falling_behind", "note", "a minute"]),
         ("seconds", &["expired_timestamp", "problem", "seconds"]),
         (
             "too_many_replicas",
@@ -51,6 +49,8 @@ fn each_way_of_getting_nowhere_is_named_with_its_severity() {
             "retries",
             &["stuck_at_offset", "problem", "back to offset 4 "],
         ),
+        ("one_by_one", &["short_lived_members", "note"]),
+        ("too_slow", &["falling_behind", "note", "a minute"]),
     ];
     with_doctor(&ClusterOptions::new(), |cluster, doctor| {
         let _running = cases.map(|(role, _)| start(cluster, role));

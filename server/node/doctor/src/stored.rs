@@ -93,7 +93,7 @@ pub(crate) fn pitfalls(content: &Content) -> Vec<String> {
     let framing = match (data.key, data.value) {
         (_, Framing::Null) => "A null value is a tombstone, which the application must expect.",
         (Framing::Plain, _) | (_, Framing::Plain) => {
-            "Without a schema id, a schema registry's deserializer fails with \"unknown magic byte\"."
+            "If the consumer expects a schema id, it fails with \"unknown magic byte\"."
         }
         _ => "A value with a schema id needs a schema registry's deserializer.",
     };

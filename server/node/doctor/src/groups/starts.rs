@@ -136,7 +136,7 @@ pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
         let of_topic = (event.about.topic.as_deref()).and_then(|topic| starts.get(topic));
         let group = cluster.group_of(event);
         let own = starts_after(event, group, of_topic.map_or(&[], Vec::as_slice));
-        if own.iter().all(|start| start.is_at_end) {
+        if own.iter().all(|start| start.is_at_end) && !has_later_reader(cluster, event) {
             findings.extend(of_new_group(event, group, &own));
             explained.extend(own);
         }
@@ -149,6 +149,20 @@ pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
     }
 
     findings
+}
+
+/// Whether a consumer that may be a slow member has asked for the start since, and no other group accounts for it.
+fn has_later_reader(cluster: &Cluster<'_>, event: &Event) -> bool {
+    let topic = event.about.topic.as_deref().unwrap_or_default();
+    let mut others = cluster
+        .groups()
+        .filter(|group| event.about.group.as_ref() != Some(&group.id));
+    cluster.topic(topic).open_cursors().any(|cursor| {
+        cursor.start.origin == Origin::Query
+            && !cursor.delivered.is_empty()
+            && follows(event.age_ms, cursor.start.age_ms)
+            && may_be_same(event.client.as_ref(), cursor.client.as_ref())
+    }) && !others.any(|group| group.topics.iter().any(|name| name == topic))
 }
 
 /// The starts that may be the effect of the answer "no offset": the nearest after it, and those at about that time.

@@ -274,9 +274,14 @@ impl<'a> Lag<'a> {
             Reader::Absent => self.still_ms(),
             reader => reader.cursor().map_or(0, |cursor| cursor.fetch_age_ms),
         };
-        let waited_ms = match self.log.ends {
-            Some(_) => self.waited_ms(),
-            None => self.waited_ms().max(stopped_ms),
+        let waited_ms = match (self.waited_ms(), &self.log.ends) {
+            (least_ms, None) => least_ms.max(stopped_ms),
+            (least_ms @ ..LASTING_MS, _) => least_ms,
+            // Older samples are sparse, so by the least time a stall would be found late, and then come and go.
+            (least_ms, _) => self
+                .ends
+                .most_beyond_ms(self.offset)
+                .clamp(least_ms, least_ms.saturating_mul(3)),
         };
         let (stalled_ms, patience_ms) = (self.still_ms().min(waited_ms), self.patience_ms());
         if stalled_ms < patience_ms || busy_age_ms.is_some_and(|age_ms| age_ms < patience_ms) {

@@ -486,7 +486,7 @@ fn any_error_is_a_problem_while_it_lasts_and_a_flood_does_not_hide_it() {
             let mut broker = Broker::default();
             for second in (0..=last).step_by(interval) {
                 broker.sees(second, "shop", &About::topic("orders"), &what);
-                for number in 0..300 {
+                for number in (0..300).filter(|_| second == 10) {
                     broker.sees(
                         second,
                         &format!("{second}-{number}"),

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 const PATIENCE: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Waits for a sign of life, or until a broker reports the loss. DescribeQuorum takes Describe on the cluster, so a
+/// Waits for a sign of life, or until the brokers report the loss. DescribeQuorum takes Describe on the cluster, so a
 /// caller who `is_restricted` has to do with a broker hearing from the active controller.
 pub(super) async fn is_alive(brokers: &[Direct], is_restricted: bool) -> bool {
     tokio::select! {
@@ -30,19 +30,29 @@ pub(super) async fn is_alive(brokers: &[Direct], is_restricted: bool) -> bool {
     }
 }
 
-/// Returns `false` once a broker lacks a controller, and `true` once one hears from it, if that `is_enough`.
+/// Returns `false` once all brokers lack a controller, and `true` once one hears from it, if that `is_enough`.
 async fn watch(brokers: &[Direct], is_enough: bool) -> bool {
     let began = clock::now();
     loop {
         sleep(PAUSE).await;
         let waited = began.elapsed();
-        for outages in join_all(brokers.iter().map(outages)).await.iter().flatten() {
-            let is_heard = outages
-                .silence_ms
-                .is_none_or(|ms| Duration::from_millis(ms) < waited);
-            if outages.lacks_controller || (is_enough && is_heard) {
-                return !outages.lacks_controller;
-            }
+        let answers = Vec::from_iter(
+            join_all(brokers.iter().map(outages))
+                .await
+                .into_iter()
+                .flatten(),
+        );
+        if !answers.is_empty() && answers.iter().all(|answer| answer.lacks_controller) {
+            return false;
+        }
+        let has_heard = |answer: &Outages| {
+            !answer.lacks_controller
+                && answer
+                    .silence_ms
+                    .is_none_or(|ms| Duration::from_millis(ms) < waited)
+        };
+        if is_enough && answers.iter().any(has_heard) {
+            return true;
         }
     }
 }

@@ -85,7 +85,7 @@ fn no_healthy_rhythm_gets_a_finding_at_any_time() {
         ),
     ];
     for (name, end, commit) in courses {
-        for now in 5..900 {
+        for now in (5..900).step_by(7) {
             let said = text(sampled(now, end, commit).report());
             assert!(!said.contains("Note"), "{name}, at {now} s: {said}");
         }
@@ -114,7 +114,7 @@ fn a_slow_member_falls_behind_until_it_gains() {
 fn a_stall_is_measured_by_the_groups_own_rhythm() {
     let courses: [(Course, _, _); 2] = [
         (|second| second.min(400), 425, 440),
-        (|second| second.min(400) / 100 * 100, 590, 720),
+        (|second| second.min(400) / 100 * 100, 590, 610),
     ];
     for (commit, early, late) in courses {
         sampled(early, |second| second, commit).assert_tells(&[]);

@@ -218,6 +218,9 @@ fn a_start_at_the_end_is_a_groups_only_if_no_other_start_can_be() {
     World::new_group_at(vec![at_end.clone()]).assert_tells(&[(StartedAtEnd, Note)]);
     World::new_group_at(vec![at_end.clone(), at_start.clone()])
         .assert_tells(&[(StartedAtEnd, Fact)]);
+    let mut slow = at_start.clone();
+    slow.start.age_ms -= 5000;
+    World::new_group_at(vec![at_end.clone(), slow]).assert_tells(&[(StartedAtEnd, Fact)]);
     let stranger = Cursor {
         client: client("audit"),
         ..at_start

@@ -123,6 +123,20 @@ def pipeline(written: int, taken: int) -> None:
         time.sleep(0.5)
 
 
+def feed() -> None:
+    """Writes to three partitions, and prints the partition and the offset of each acknowledged record."""
+
+    def on_delivery(error: object, message: Message) -> None:
+        print(error or f"acknowledged {message.partition()} {message.offset()}.")
+
+    producer = Producer(COMMON)
+    while True:
+        for partition in range(3):
+            producer.produce(NAME, b"load", partition=partition, on_delivery=on_delivery)
+        producer.poll(0)
+        time.sleep(0.1)
+
+
 def steady() -> None:
     pipeline(1, 1000)
 

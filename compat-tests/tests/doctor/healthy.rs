@@ -1,10 +1,30 @@
 //! An application that does nothing wrong gets no finding, whatever happens around it.
 
+use std::collections::BTreeSet;
+
 use compat_tests::clients::Client;
 use compat_tests::cluster::ClusterOptions;
-use compat_tests::groups::{Group, Load, Protocol};
+use compat_tests::groups::{Group, Protocol};
 
-use crate::support::with_doctor;
+use crate::support::{Running, librdkafka, with_doctor};
+
+/// Ends the role `feed`, and returns the partition and the offset of each record that was acknowledged.
+fn stop(feed: Running) -> BTreeSet<((String, i32), i64)> {
+    let log = feed.process.log();
+    let places = log.lines().filter_map(|line| {
+        line.strip_prefix("acknowledged ")?
+            .strip_suffix('.')?
+            .split_once(' ')
+    });
+    let records = BTreeSet::from_iter(places.map(|(partition, offset)| {
+        (
+            ("orders".to_owned(), partition.parse().unwrap()),
+            offset.parse().unwrap(),
+        )
+    }));
+    assert!(!records.is_empty());
+    records
+}
 
 fn idles_works_and_outlasts_a_rolling_restart(client: Client, protocol: Protocol) {
     with_doctor(&ClusterOptions::new(), |cluster, doctor| {
@@ -20,12 +40,14 @@ fn idles_works_and_outlasts_a_rolling_restart(client: Client, protocol: Protocol
             group.settle();
             doctor.assert_healthy();
 
-            let load = Load::start(&brokers, "orders", 3);
+            let mut command = librdkafka("quiet.py");
+            command.args([&cluster.bootstrap(), "feed", "orders"]);
+            let feed = Running::start(command);
             for id in 1..=3 {
                 group.settle_and_work();
                 cluster.restart_in_turn(id);
             }
-            group.read_all(&load.stop());
+            group.read_all(&stop(feed));
 
             // The members idle over a second round.
             (1..=3).for_each(|id| cluster.restart_in_turn(id));

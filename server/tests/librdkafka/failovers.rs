@@ -2,9 +2,10 @@
 //!
 //! The rules hold for about two seconds, so where it can, a test tries again if the machine was too slow to see one.
 
+use std::cell::Cell;
 use std::net::SocketAddr;
 
-use compat_tests::cluster::for_highwater_cluster;
+use compat_tests::cluster::{Cluster, for_highwater_cluster};
 use compat_tests::raw::{
     Connection, fetch_partition, fetch_request, list_offsets_request, topic_name,
 };
@@ -101,34 +102,53 @@ fn a_dead_leader_is_listed_once_to_librdkafkas_producers_and_consumers_alone() {
     });
 }
 
-#[test]
-fn librdkafkas_request_waits_for_a_lost_leaders_successor_but_not_for_ever() {
-    for_highwater_cluster(&options().with_controller_apart(), |cluster| {
-        cluster.create_topic("moves", &[&[1, 2]], &[]);
-        let address = cluster.address(2).unwrap();
-        let mut client = connect_as(LIBRDKAFKA, address);
-        let mut java = connect_as(JAVA, address);
-        // Now broker 2 is fetching. Without a controller, there will be no successor.
-        cluster
-            .connect(1)
-            .unwrap()
-            .call(9, &one_record("moves", 0))
-            .unwrap();
-        for controller in cluster.shape().controllers() {
-            cluster.kill(controller).unwrap();
+/// Kills a leader that gets no successor. Returns whether librdkafka's lone request was seen to wait for longer than
+/// Java's, and than one with another request behind it.
+fn only_a_lone_request_waits(cluster: &mut Cluster) -> bool {
+    cluster.create_topic("moves", &[&[1, 2]], &[]);
+    let address = cluster.address(2).unwrap();
+    let [mut lone, mut busy, mut java] =
+        [LIBRDKAFKA, LIBRDKAFKA, JAVA].map(|software| connect_as(software, address));
+    // After this write, broker 2 is fetching.
+    cluster
+        .connect(1)
+        .unwrap()
+        .call(9, &one_record("moves", 0))
+        .unwrap();
+    for controller in cluster.shape().controllers() {
+        cluster.kill(controller).unwrap();
+    }
+    cluster.kill(1).unwrap();
+    let mut waits = || {
+        lone.send(13, &about("moves")).unwrap();
+        java.call(13, &about("moves")).unwrap();
+        busy.send(13, &about("moves")).unwrap();
+        busy.send(13, &MetadataRequest::default()).unwrap();
+        for _ in 0..2 {
+            busy.receive::<MetadataRequest>(13).unwrap();
         }
-        cluster.kill(1).unwrap();
-        for waits in [true, false] {
-            eventually(LIMIT, "requests wait, and later they do not", || {
-                client.send(13, &about("moves")).unwrap();
-                java.call(13, &about("moves")).unwrap();
-                let has_waited = is_unanswered(&client);
-                let response = client.receive::<MetadataRequest>(13).unwrap();
-                assert_eq!(response.topics[0].partitions[0].leader_id, 1);
-                (has_waited == waits).then_some(())
-            });
-        }
+        let has_waited = is_unanswered(&lone);
+        let response = lone.receive::<MetadataRequest>(13).unwrap();
+        assert_eq!(response.topics[0].partitions[0].leader_id, 1);
+        has_waited
+    };
+    // The first requests may arrive before broker 2 has noticed the loss.
+    let has_waited = (0..100).any(|_| waits());
+    eventually(LIMIT, "requests no longer wait", || {
+        (!waits()).then_some(())
     });
+    has_waited
+}
+
+#[test]
+fn librdkafkas_request_waits_for_a_successor_but_not_for_ever_or_ahead_of_others() {
+    assert!((0..ATTEMPTS).any(|_| {
+        let was_missed = Cell::new(false);
+        for_highwater_cluster(&options().with_controller_apart(), |cluster| {
+            was_missed.set(!only_a_lone_request_waits(cluster));
+        });
+        !was_missed.get()
+    }));
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! When a consumer's fetch is answered without records before its `max_wait_ms` has passed.
 //!
 //! Responses leave in order, so a waiting fetch holds up every request behind it. It therefore *gives way* to a request
-//! of another kind. Further fetches do not count, or a client that pipelines them would never wait.
+//! of another kind. Further fetches do not count, or a client that pipelines them would never wait. A Metadata
+//! request that waits for a failover gives way too.
 //!
 //! librdkafka also holds itself up. It begins to fetch when it has the position of its first partition, and adds the
 //! others, which follow within a millisecond, only after the response. So its first fetches wait only briefly.
@@ -34,12 +35,12 @@ pub struct EarlyAnswers {
 }
 
 impl EarlyAnswers {
-    /// Says whether the fetch that is polled next holds up another kind of request.
+    /// Says whether the request that is polled next holds up others.
     pub(crate) fn set_in_the_way(&self, is_in_the_way: bool) {
         self.is_in_the_way.store(is_in_the_way, Relaxed);
     }
 
-    /// Waits for `future` on behalf of a parked fetch. `None` if the fetch `may_give_way` and has to.
+    /// Waits for `future` on behalf of a parked request. `None` if it `may_give_way` and has to.
     pub async fn until_in_the_way<F: Future>(
         &self,
         may_give_way: bool,

@@ -26,9 +26,9 @@ impl Connection {
         })
     }
 
-    /// Moves the responses that are ready to the socket's side. A fetch learns here that it holds up other requests.
+    /// Moves the responses that are ready to the socket's side. A parked request learns here that it holds up other requests.
     pub(super) fn poll_responses(&mut self, cx: &mut Context<'_>) -> Result<(), ResponseFailed> {
-        if !self.is_fetch_in_the_way() {
+        if !self.is_front_in_the_way() {
             return self.queue.poll_front(cx, &self.ctx.metrics);
         }
         let early_answers = self.ctx.session.early_answers();
@@ -38,10 +38,16 @@ impl Connection {
         answered
     }
 
-    /// Whether the next response is a fetch's, and another kind of request waits behind it, handled or not.
-    fn is_fetch_in_the_way(&self) -> bool {
+    /// Whether a request waits behind the next response, handled or not. Fetches behind a fetch do not count.
+    fn is_front_in_the_way(&self) -> bool {
         let mut unanswered = self.queue.api_keys();
-        unanswered.next().is_some_and(is_fetch)
-            && !unanswered.chain(self.frames.api_keys()).all(is_fetch)
+        unanswered.next().is_some_and(|front| {
+            let mut behind = unanswered.chain(self.frames.api_keys());
+            if is_fetch(front) {
+                !behind.all(is_fetch)
+            } else {
+                front == ApiKey::Metadata as i16 && behind.next().is_some()
+            }
+        })
     }
 }

@@ -23,7 +23,7 @@ use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use self::rules::{Asker, REMEMBERED};
+use self::rules::{Asker, BUSY_HOLD, REMEMBERED};
 
 /// The version of Metadata that librdkafka sends since it removes brokers.
 const REMOVES_BROKERS_FROM: i16 = 13;
@@ -44,6 +44,14 @@ struct Departure {
     fenced_at: Option<Instant>,
     /// The connections that have had a Metadata response since the fencing.
     answered: BTreeSet<u64>,
+}
+
+/// A response's wait for the fencing of `leader`.
+pub(crate) struct Hold {
+    pub(crate) leader: BrokerId,
+    /// From then on, a request behind the response ends the wait.
+    pub(crate) gives_way_at: Instant,
+    pub(crate) until: Instant,
 }
 
 impl Failovers {
@@ -105,13 +113,13 @@ impl Failovers {
         }
     }
 
-    /// A leader in `topics` whose fencing the response waits for, and the end of that wait.
+    /// The wait of a response with `topics`, if this broker has just lost one of their leaders.
     pub(crate) fn awaited(
         &self,
         ctx: &RequestContext,
         request: &MetadataRequest,
         topics: &[MetadataResponseTopic],
-    ) -> Option<(BrokerId, Instant)> {
+    ) -> Option<Hold> {
         let lost = self.lost.lock().clone();
         let partitions = topics.iter().flat_map(|topic| &topic.partitions);
         let (leader, lost_at) = partitions
@@ -120,11 +128,15 @@ impl Failovers {
         let until = self
             .asker(ctx, request)?
             .waits_until(*lost_at, clock::now())?;
-        Some((*leader, until))
+        Some(Hold {
+            leader: *leader,
+            gives_way_at: until.min(*lost_at + BUSY_HOLD),
+            until,
+        })
     }
 
     /// The former leaders of `topics` that the response lists although `image` has them fenced. Only a connection's
-    /// first response after the fencing can have one, so a client never gets back a broker that it was told is gone.
+    /// first response after the fencing can have one.
     pub(crate) fn take_kept(
         &self,
         ctx: &RequestContext,

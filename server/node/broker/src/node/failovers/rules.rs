@@ -9,8 +9,8 @@ use tokio::time::Instant;
 const FENCING: Duration = Duration::from_secs(2);
 /// The longest wait of one request: most of a tick, and less than the second that a test may give to a listing.
 const MAX_HOLD: Duration = Duration::from_millis(900);
-/// The time after a leader's loss in which requests may wait on a connection that other partitions' records use.
-const BUSY_HOLD: Duration = Duration::from_millis(150);
+/// The time after a leader's loss in which requests may wait on a connection that has other work.
+pub(super) const BUSY_HOLD: Duration = Duration::from_millis(150);
 /// A client without a leader asks within this time: librdkafka's tick of a second, and a long round trip.
 const NEXT_TICK: Duration = Duration::from_millis(1800);
 /// A shorter silence after the handshake may come from the client's scheduler.

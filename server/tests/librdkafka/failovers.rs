@@ -173,8 +173,8 @@ fn a_leader_that_hands_over_names_its_successor_to_a_waiting_fetch() {
 }
 
 #[test]
-fn a_test_cluster_lists_a_former_leader_unless_it_has_kafkas_timing() {
-    let lists_it = |options| {
+fn a_test_cluster_lists_no_former_leader_once_its_call_has_returned() {
+    let lists_it = |options, end: fn(&EmbeddedCluster, i32)| {
         let topics = [("create.topics", "moves:1:2")];
         let cluster = EmbeddedCluster::start_with_options(2, &topics, options).unwrap();
         let state = cluster.state().unwrap();
@@ -185,12 +185,17 @@ fn a_test_cluster_lists_a_former_leader_unless_it_has_kafkas_timing() {
         let leader = moves.unwrap().leader.unwrap();
         let other = &state.brokers[usize::from(leader == 1)];
         let mut consumer = in_use(LIBRDKAFKA, other.address.parse().unwrap());
-        cluster.stop_broker(leader).unwrap();
+        end(&cluster, leader);
         let response = consumer.call(13, &as_consumer(about("moves"))).unwrap();
         response.brokers.len() == 2
     };
-    assert!((0..ATTEMPTS).any(|_| lists_it(test_cluster::ClusterOptions::default())));
-    assert!(!lists_it(
-        test_cluster::ClusterOptions::default().kafka_timing()
-    ));
+    let stop = |cluster: &EmbeddedCluster, id: i32| cluster.stop_broker(id).unwrap();
+    let kill = |cluster: &EmbeddedCluster, id: i32| {
+        cluster.kill_broker(id).unwrap();
+        cluster.wait_for_failover().unwrap();
+    };
+    let usual = test_cluster::ClusterOptions::default;
+    assert!(!lists_it(usual(), stop));
+    assert!(!lists_it(usual(), kill));
+    assert!(!lists_it(usual().kafka_timing(), kill));
 }

@@ -87,6 +87,12 @@ impl Broker {
         self.parts.records.timing.use_kafkas();
     }
 
+    /// Omits the leaders that have just been fenced from all further Metadata responses.
+    #[doc(hidden)]
+    pub fn forget_former_leaders(&self) {
+        self.parts.cluster.failovers.forget_departures();
+    }
+
     /// Whether the broker has begun to stop. Parked requests answer with what they have.
     pub fn is_stopping(&self) -> bool {
         self.stop.is_set()

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
 
 use crate::cluster::{Cluster, in_time};
@@ -49,8 +50,7 @@ impl Cluster {
         let (node, before) = (self.living_broker(id)?, self.image()?);
         node.stop();
         until_ended(id, &node).await?;
-        self.until_fenced(id).await?;
-        self.until_taken_over(&before).await
+        self.until_gone(id, &before).await
     }
 
     /// Kills a broker, simulating a crash. With Kafka's timing it does not wait for the failover, or the test's
@@ -66,8 +66,7 @@ impl Cluster {
             self.failovers.lock().insert(id, before);
             return Ok(());
         }
-        self.until_fenced(id).await?;
-        self.until_taken_over(&before).await
+        self.until_gone(id, &before).await
     }
 
     /// Waits for the failovers that [`kill_broker`](Self::kill_broker) has not waited for. Every call that needs a leader
@@ -80,6 +79,19 @@ impl Cluster {
         for (id, before) in failovers {
             self.until_taken_over(&before).await?;
             self.failovers.lock().remove(&id);
+        }
+        Ok(())
+    }
+
+    /// Waits for the failover. A test may list the brokers next, with any client, and must not find this one.
+    async fn until_gone(&self, id: i32, before: &ClusterImage) -> Result {
+        self.until_fenced(id).await?;
+        self.until_taken_over(before).await?;
+        for serving in self
+            .broker_ids()
+            .filter_map(|other| self.node(other)?.serving())
+        {
+            serving.broker.forget_former_leaders();
         }
         Ok(())
     }

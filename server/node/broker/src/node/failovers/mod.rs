@@ -73,6 +73,11 @@ impl Failovers {
         }
     }
 
+    /// Stops listing the brokers that have left so far.
+    pub(crate) fn forget_departures(&self) {
+        self.departures.lock().clear();
+    }
+
     /// Follows the changes that `publisher` is about to publish.
     pub(crate) fn subscriber(
         self: &Arc<Self>,

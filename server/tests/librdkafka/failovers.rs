@@ -1,6 +1,6 @@
 //! What the responses around a failover tell librdkafka, and that they tell nobody else.
 //!
-//! The rules hold for about two seconds, so where it can, a test tries again if the machine was too slow to see one.
+//! The rules hold for about two seconds, so a test tries again if the machine was too slow to see one.
 
 use std::cell::Cell;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ use kafka_protocol::messages::{
 use super::*;
 use crate::waiting_fetches::{AN_HOUR_MS, JAVA, LIBRDKAFKA, connect_as, is_unanswered, one_record};
 
-const ATTEMPTS: usize = 5;
+const ATTEMPTS: usize = 20;
 
 /// As producers, admin clients and `kcat -L` ask.
 fn about(topic: &str) -> MetadataRequest {

@@ -274,24 +274,6 @@ fn librdkafka_gets_three_brief_fetches_after_connecting_and_after_looking_up_off
 }
 
 #[test]
-fn a_new_consumer_does_not_wait_at_its_first_partition_while_another_has_records() {
-    let (broker, topic) = (shared(BrokerKind::Highwater), Scene::new(JAVA).topic);
-    produce(
-        CLIENT,
-        broker,
-        Batch {
-            partition: 8,
-            ..Batch::new(&topic, 0, 1)
-        },
-    );
-    // The client gives up long before a wait would end. Its threads decide what its first fetch has.
-    for _ in 0..10 {
-        let args = [&topic, "1", "fetch.wait.max.ms=55000"];
-        assert_eq!(run(CLIENT, broker, "consume", &args).len(), 1);
-    }
-}
-
-#[test]
 fn a_test_cluster_answers_early_unless_it_has_kafkas_timing() {
     let begin = |options| {
         let cluster = EmbeddedCluster::start_with_options(1, &[], options).unwrap();

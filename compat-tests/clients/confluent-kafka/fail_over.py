@@ -18,6 +18,10 @@ from collections.abc import Callable
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
 
 SECONDS_BETWEEN_RECORDS = 0.01
+# Clients and brokers treat new connections specially, and an application's connections are old.
+SETTLING_SECONDS = 3
+# A client may lose the new leader again at one of its next ticks.
+SECONDS_AFTER_RECOVERY = 2
 SMALL_BACKLOG = 3
 POLL_SECONDS = 0.002
 PATIENCE_SECONDS = 120
@@ -99,6 +103,7 @@ def main() -> None:
 
     stream = Stream(servers, topic, partition)
     stream.run_until_delivered(range(1))
+    stream.run_for(SETTLING_SECONDS)
     # A broker that has just started may fall behind, which is not to count as failover.
     stream.run_until("the brokers keep up", lambda: len(stream.sent_at) - stream.delivered() <= SMALL_BACKLOG)
     age = time.monotonic() - stream.created_at
@@ -107,8 +112,8 @@ def main() -> None:
     first_under_way = stream.delivered()
     os.kill(leader_pid, signal_number)
     stream.run_until("the leader has ended", lambda: has_ended(leader))
-    # A client may lose the new leader again at its next tick.
-    stream.run_for(1)
+    stream.run_until_delivered(range(first_under_way, len(stream.sent_at) + 1))
+    stream.run_for(SECONDS_AFTER_RECOVERY)
     affected = range(first_under_way, len(stream.sent_at))
     stream.run_until_delivered(affected)
 

@@ -4,7 +4,7 @@
 //! logs in if it has a login, and connects again after a failure, not sooner than its backoff allows.
 //! The [`Connection`] under it has no task of
 //! its own: whoever waits for a response writes and reads on behalf of all who wait, so that a request and its response
-//! cost no hand-over between tasks, and a connection that nobody uses costs nothing.
+//! cost no hand-over between tasks, and a connection that nobody uses costs no CPU time.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
@@ -15,6 +15,7 @@ mod error;
 mod login;
 mod peer;
 mod pinned;
+mod read_buffer;
 mod request;
 #[doc(hidden)]
 pub mod requests;

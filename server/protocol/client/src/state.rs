@@ -6,7 +6,7 @@ use std::io;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, Bytes};
 use highwater_host::clock::{self, Instant};
 use highwater_host::net::Stream;
 use tokio::io::{AsyncReadExt, AsyncWrite};
@@ -14,13 +14,8 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::ClientError;
 use super::endpoint::Endpoint;
+use super::read_buffer::ReadBuffer;
 use super::request::EncodedRequest;
-
-const LENGTH_BYTES: usize = 4;
-/// The least space for what is read before a response's length is known.
-const READ_BYTES: usize = 4 * 1024;
-/// A buffer that had to be larger than this is given back once it is empty.
-const KEPT_BUFFER_BYTES: usize = 64 * 1024;
 
 /// A request whose response is outstanding, or has come and was not taken yet.
 enum Exchange {
@@ -45,11 +40,9 @@ pub(super) struct State {
     written: u64,
     /// The tasks that wait until the socket has taken a frame, each with the value of `written` that it waits for.
     writers: Vec<(u64, Waker)>,
-    read_buffer: BytesMut,
+    read_buffer: ReadBuffer,
     /// When the socket last gave a part of a response whose rest was still on its way.
     pub(super) last_part_at: Option<Instant>,
-    /// Space for the next response: more than the last one took, so that one read gets it and finds the socket empty.
-    expected_bytes: usize,
     /// In the order they were sent; their correlation ids are consecutive.
     exchanges: VecDeque<Exchange>,
     /// How many at the front of `exchanges` have their response.
@@ -69,9 +62,8 @@ impl State {
             queued: 0,
             written: 0,
             writers: Vec::new(),
-            read_buffer: BytesMut::new(),
+            read_buffer: ReadBuffer::default(),
             last_part_at: None,
-            expected_bytes: READ_BYTES,
             exchanges: VecDeque::new(),
             answered: 0,
             next_correlation_id: 0,
@@ -255,7 +247,7 @@ impl State {
         self.flush(cx).map_err(|error| endpoint.io_error(&error))?;
         let mut has_read = false;
         loop {
-            while let Some(frame) = self.next_frame(max_bytes).map_err(closed)? {
+            while let Some(frame) = self.read_buffer.next_frame(max_bytes).map_err(closed)? {
                 self.deliver(frame, correlation_id).map_err(closed)?;
             }
             if self.has_arrived(correlation_id) {
@@ -264,11 +256,7 @@ impl State {
             let Some(stream) = &mut self.stream else {
                 return Ok(());
             };
-            if self.read_buffer.len() < LENGTH_BYTES {
-                // Reserved only now, when the last response has been dropped, so that its buffer is used again.
-                self.read_buffer.reserve(self.expected_bytes);
-            }
-            let reading = pin!(stream.read_buf(&mut self.read_buffer));
+            let reading = pin!(stream.read_buf(self.read_buffer.for_reading()));
             match reading.poll(cx) {
                 // The node has closed the connection at ApiVersions, or at the first request after it.
                 Poll::Ready(Ok(0)) if self.queued <= 2 => {
@@ -307,37 +295,6 @@ impl State {
             waker.wake();
         }
         Ok(())
-    }
-
-    /// Takes the next complete response out of the buffer. For an incomplete one whose length is known, reserves the
-    /// space.
-    fn next_frame(&mut self, max_response_bytes: usize) -> Result<Option<Bytes>, String> {
-        let buffer = &mut self.read_buffer;
-        let Some(prefix) = buffer.first_chunk::<LENGTH_BYTES>() else {
-            return Ok(None);
-        };
-        let length = i32::from_be_bytes(*prefix);
-        let frame_bytes = usize::try_from(length)
-            .ok()
-            .filter(|bytes| (LENGTH_BYTES..=max_response_bytes).contains(bytes))
-            .ok_or_else(|| {
-                format!(
-                    "received a response of {length} bytes, but the limit is {max_response_bytes}"
-                )
-            })?;
-        let end = LENGTH_BYTES + frame_bytes;
-        if buffer.len() < end {
-            // Pages that are not written to cost nothing, so the space for the whole response is taken at once.
-            buffer.reserve(end - buffer.len());
-            return Ok(None);
-        }
-        self.expected_bytes = (end + READ_BYTES).min(KEPT_BUFFER_BYTES);
-        buffer.advance(LENGTH_BYTES);
-        let frame = buffer.split_to(frame_bytes).freeze();
-        if buffer.is_empty() && end > KEPT_BUFFER_BYTES {
-            *buffer = BytesMut::new();
-        }
-        Ok(Some(frame))
     }
 
     /// Hands a response to the oldest unanswered request and wakes its task, unless that is `polling`, whose task is
@@ -387,7 +344,7 @@ impl State {
         tracing::debug!(%error, "connection ended");
         self.closed = Some(error);
         self.unsent.clear();
-        self.read_buffer = BytesMut::new();
+        self.read_buffer = ReadBuffer::default();
         for exchange in &mut self.exchanges {
             if let Exchange::Waiting(Some(waker), _) = exchange {
                 waker.wake_by_ref();

@@ -1,8 +1,11 @@
 //! The process that the drill puts above each of the user's commands, as a container has an init process.
 //!
-//! The guard passes SIGTERM on to all of the command's processes. It kills them when the command exits, and when its own
-//! stdin closes, which also happens if the drill is killed. On Linux it adopts orphans, so every process stays its
-//! descendant, whatever its session or environment. Elsewhere it reaches only the command's process group.
+//! The guard passes SIGTERM on to the command alone, as an orchestrator does, because a launcher may pass it on too. Once
+//! the command has ended, each process that has lost its parent gets the signal.
+//!
+//! The guard kills all processes when the command exits by itself, and when its own stdin closes, which also happens if
+//! the drill is killed. On Linux it adopts orphans, so every process stays its descendant, whatever its session or
+//! environment. Elsewhere it reaches only the command's process group.
 
 use std::ffi::OsString;
 use std::io;
@@ -32,22 +35,21 @@ const KILL_ROUNDS: usize = 250;
 pub async fn guard(words: &[OsString]) -> Result<i32> {
     let mut terminations = signal(SignalKind::terminate())?;
     let mut drill = pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)?;
-    // Some emulators refuse this. The process group and the descendants with a living parent are still found.
-    #[cfg(target_os = "linux")]
-    let _ = rustix::process::set_child_subreaper(Some(getpid()));
+    let has_orphans = adopt_orphans();
     let mut family = Family::start(words)?;
     let mut is_terminating = false;
     // A shell dies of SIGTERM while its child still shuts down.
     while family.reap() && (family.status.is_none() || is_terminating) {
+        if is_terminating {
+            family.terminate(has_orphans);
+        }
         tokio::select! {
-            _ = terminations.recv() => {
-                is_terminating = true;
-                family.signal(Signal::TERM);
-            }
+            _ = terminations.recv() => is_terminating = true,
             _ = drill.read_u8() => break,
             () = sleep(INTERVAL) => {}
         }
     }
+    family.freeze();
     for _ in 0..KILL_ROUNDS {
         if !family.reap() {
             break;
@@ -58,15 +60,26 @@ pub async fn guard(words: &[OsString]) -> Result<i32> {
     family.status.context("the command cannot be killed")
 }
 
+/// Returns whether orphans become children of this process, and can be listed. Some emulators refuse that.
+fn adopt_orphans() -> bool {
+    #[cfg(target_os = "linux")]
+    if rustix::process::set_child_subreaper(Some(getpid())).is_ok() {
+        return std::path::Path::new("/proc/self/stat").exists();
+    }
+    false
+}
+
 /// A command and all the processes that it starts.
 struct Family {
     /// Keeps the leader's stdin open.
-    _leader: Child,
+    leader: Child,
     /// The leader's process group, until it is empty and its id may go to a stranger.
     group: Option<Pid>,
     command: Child,
     /// The command's raw wait status, once it has ended.
     status: Option<i32>,
+    /// The processes that have been sent SIGTERM.
+    terminated: Vec<Pid>,
 }
 
 impl Family {
@@ -87,9 +100,10 @@ impl Family {
             .spawn();
         Ok(Self {
             group: Some(Pid::from_child(&leader)),
-            _leader: leader,
+            leader,
             command: command.with_context(|| format!("cannot start {}", program.display()))?,
             status: None,
+            terminated: Vec::new(),
         })
     }
 
@@ -110,6 +124,38 @@ impl Family {
         has_children || self.group.is_some()
     }
 
+    /// Sends SIGTERM to the processes whose turn it is, unless they have had it.
+    fn terminate(&mut self, has_orphans: bool) {
+        let leader = Pid::from_child(&self.leader);
+        if self.status.is_none() {
+            self.terminate_once(Pid::from_child(&self.command));
+        } else if has_orphans {
+            for (pid, parent) in processes() {
+                if parent == getpid() {
+                    self.terminate_once(pid);
+                }
+            }
+        } else if !self.terminated.contains(&leader) {
+            self.terminated.push(leader);
+            self.signal(Signal::TERM);
+        }
+    }
+
+    fn terminate_once(&mut self, pid: Pid) {
+        if !self.terminated.contains(&pid) {
+            self.terminated.push(pid);
+            // This fails only for a process of another user.
+            let _ = kill_process(pid, Signal::TERM);
+        }
+    }
+
+    /// Keeps the command from finishing its work in the milliseconds that it takes to find all processes.
+    fn freeze(&self) {
+        if let Some(group) = self.group {
+            let _ = kill_process_group(group, Signal::STOP);
+        }
+    }
+
     /// Sends `signal` once to each process. Those that have already ended make `kill` fail, which does no harm.
     fn signal(&self, signal: Signal) {
         let mut strays = descendants();
@@ -126,15 +172,19 @@ impl Family {
     }
 }
 
-/// The descendants of this process. Empty on a system without `/proc`.
-fn descendants() -> Vec<Pid> {
+/// Each process with its parent. Empty on a system without `/proc`.
+fn processes() -> Vec<(Pid, Pid)> {
     let with_parent = |entry: std::fs::DirEntry| {
         let pid = Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
         let stat = std::fs::read(entry.path().join("stat")).ok()?;
         Some((pid, parent(&String::from_utf8_lossy(&stat))?))
     };
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    let mut others = Vec::from_iter(entries.filter_map(with_parent));
+    entries.filter_map(with_parent).collect()
+}
+
+fn descendants() -> Vec<Pid> {
+    let mut others = processes();
     let mut found = vec![getpid()];
     while let Some(index) = others.iter().position(|(_, parent)| found.contains(parent)) {
         found.push(others.swap_remove(index).0);

@@ -85,7 +85,7 @@ impl Process {
         }
     }
 
-    /// Sends SIGTERM or SIGKILL to all processes.
+    /// Sends SIGTERM to the command, or SIGKILL to all its processes.
     pub(crate) fn signal(&mut self, signal: Signal) {
         if signal == Signal::KILL {
             self.guard.stdin = None;

@@ -33,15 +33,13 @@ fn runtime() -> std::io::Result<Runtime> {
 fn run(arguments: &DrillArguments) -> anyhow::Result<u8> {
     runtime()?.block_on(async {
         let mut signals = StopSignals::listen()?;
-        let report = tokio::select! {
-            report = highwater_drill::drill(arguments) => report,
-            signal = signals.next() => return Ok(128 + signal.number),
-        };
+        let interruption = async { signals.next().await.number };
+        let report = highwater_drill::drill(arguments, interruption).await;
         if let Some(error) = report.error() {
             writeln!(std::io::stderr().lock(), "highwater: {error}")?;
         }
         let is_printed = print(&report.to_string()) == ExitCode::SUCCESS;
-        Ok(if is_printed {
+        Ok(if is_printed || report.is_interrupted() {
             report.exit_code()
         } else {
             NOT_JUDGED

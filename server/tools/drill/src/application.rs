@@ -1,6 +1,7 @@
 //! The application under test, and the user's other commands, with the environment of one run.
 
 use std::process::{Command, ExitStatus};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -18,10 +19,10 @@ pub(crate) const SHUTDOWN: Duration = Duration::from_secs(10);
 const LAST_WORDS: Duration = Duration::from_secs(3);
 
 pub(crate) struct Application {
-    /// `None` between an exit and the next start. Declared first, so that it ends before its folder is removed.
+    /// `None` between an exit and the next start.
     process: Option<Process>,
     /// The temporary folder of this run, which keeps the local state of runs apart.
-    folder: TempDir,
+    folder: Arc<TempDir>,
     words: Vec<String>,
     addresses: Addresses,
     pub(crate) output: Tail,
@@ -39,7 +40,7 @@ impl Application {
         let folder = TempDir::with_prefix("highwater-drill-");
         Ok(Self {
             process: None,
-            folder: folder.context("cannot create a temporary folder")?,
+            folder: Arc::new(folder.context("cannot create a temporary folder")?),
             words: words.to_vec(),
             addresses: addresses.clone(),
             output: Tail::default(),
@@ -73,7 +74,11 @@ impl Application {
     }
 
     pub(crate) fn start(&mut self) -> Result<()> {
-        self.process = Some(Process::start(self.command(&self.words)?, &self.output)?);
+        self.process = Some(Process::start(
+            self.command(&self.words)?,
+            &self.output,
+            &self.folder,
+        )?);
         Ok(())
     }
 
@@ -109,7 +114,7 @@ impl Application {
     ) -> Result<Finished> {
         let (tail, mut clock) = (Tail::default(), Clock::start());
         let command = self.command(&["/bin/sh", "-c", script].map(str::to_owned))?;
-        let mut process = Process::start(command, &tail)?;
+        let mut process = Process::start(command, &tail, &self.folder)?;
         while clock.now() < limit {
             clock.tick().await;
             if let Some(status) = process.status()? {

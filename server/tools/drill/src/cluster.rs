@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Seek as _};
 use std::ops::RangeInclusive;
 use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::CommandExt as _;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::arguments::DrillArguments;
+use crate::child::{Child, until_dropped_have_ended};
 use crate::input::Record;
 
 const SETTINGS: [&str; 2] = [
@@ -71,21 +72,11 @@ pub(crate) struct Offset {
     pub(crate) records: Option<i64>,
 }
 
-/// Stops the process when it is dropped.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // `wait` closes stdin first, at which the cluster removes its folder and exits.
-        let _ = self.0.wait();
-    }
-}
-
 pub(crate) struct Cluster {
     pub(crate) addresses: Addresses,
     admin: admin::Cluster,
     log: std::fs::File,
-    _process: Running,
+    _process: Child,
 }
 
 pub(crate) fn highwater() -> Result<Command> {
@@ -130,9 +121,9 @@ impl Cluster {
             command.env_remove(format!("HIGHWATER_{variable}"));
         }
         let mut log = tempfile::tempfile().context("cannot create a temporary file")?;
-        command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut process = Running(command.stderr(log.try_clone()?).spawn()?);
-        let stdout = process.0.stdout.take().context("stdout is not piped")?;
+        until_dropped_have_ended().await;
+        let mut process = Child::spawn(command.stderr(log.try_clone()?), None)?;
+        let stdout = process.stdout.take().context("stdout is not piped")?;
         let line = tokio::task::spawn_blocking(|| BufReader::new(stdout).lines().next());
         let Some(line) = line.await?.transpose()? else {
             let mut text = String::new();

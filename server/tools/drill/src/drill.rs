@@ -10,6 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::Semaphore;
 
 use crate::arguments::DrillArguments;
+use crate::child::until_dropped_have_ended;
 use crate::input::{Input, PARTS};
 use crate::reference::{LEFT_OVER, Reference, id_advice};
 use crate::report::{Report, Row};
@@ -40,12 +41,23 @@ impl Drop for Status {
     }
 }
 
-/// Runs the drill. Dropping the future ends all its processes. The program must be `highwater` itself.
-pub async fn drill(arguments: &DrillArguments) -> Report {
+/// Runs the drill until it ends, or until `interruption` gives the number of a signal. All its processes have ended when
+/// this returns. The program must be `highwater` itself.
+pub async fn drill(arguments: &DrillArguments, interruption: impl Future<Output = u8>) -> Report {
     let mut report = Report::new(arguments);
-    if let Err(error) = Box::pin(fill(arguments, &mut report)).await {
-        report.error = Some(format!("{error:#}"));
+    tokio::select! {
+        filled = Box::pin(fill(arguments, &mut report)) => {
+            report.error = filled.err().map(|error| format!("{error:#}"));
+        }
+        signal = interruption => report.interrupted_by = Some(signal),
     }
+    let place = |row: &Row| {
+        SCENARIOS
+            .iter()
+            .position(|scenario| scenario.name == row.scenario)
+    };
+    report.scenarios.sort_by_key(place);
+    until_dropped_have_ended().await;
     report
 }
 
@@ -92,7 +104,6 @@ async fn fill(arguments: &DrillArguments, report: &mut Report) -> Result<()> {
         ));
         report.scenarios.push(row);
     }
-    (report.scenarios).sort_by_key(|row| chosen.iter().position(|it| it.name == row.scenario));
     Ok(())
 }
 

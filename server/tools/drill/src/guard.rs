@@ -202,10 +202,10 @@ fn parent(stat: &str) -> Option<Pid> {
 mod tests {
     use super::*;
 
-    /// No other test of this crate may start a process, because the family reaps and signals all children.
     #[cfg(target_os = "linux")]
     #[test]
     fn an_empty_group_is_forgotten_while_the_command_still_runs() {
+        let _alone = crate::child::tests::CHILDREN.blocking_lock();
         let mut family = Family::start(&["setsid", "cat"].map(OsString::from)).unwrap();
         let (group, command) = (family.group.unwrap(), Pid::from_child(&family.command));
         while getpgid(Some(command)) == Ok(group) {

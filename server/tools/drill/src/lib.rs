@@ -14,6 +14,7 @@
 
 mod application;
 mod arguments;
+mod child;
 mod cluster;
 mod drill;
 mod guard;

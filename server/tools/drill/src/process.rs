@@ -3,14 +3,16 @@
 use std::collections::VecDeque;
 use std::io::{self, Read as _};
 use std::os::unix::process::ExitStatusExt as _;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Signal, kill_process};
+use tempfile::TempDir;
 
+use crate::child::Child;
 use crate::cluster::highwater;
 
 const TAIL_BYTES: usize = 8192;
@@ -51,7 +53,11 @@ impl Process {
         Ok(command)
     }
 
-    pub(crate) fn start(mut command: Command, tail: &Tail) -> io::Result<Self> {
+    pub(crate) fn start(
+        mut command: Command,
+        tail: &Tail,
+        folder: &Arc<TempDir>,
+    ) -> io::Result<Self> {
         let (mut output, writer) = io::pipe()?;
         let tail = tail.clone();
         let reader = thread::Builder::new().spawn(move || {
@@ -60,8 +66,7 @@ impl Process {
                 tail.add(&buffer[..count]);
             }
         })?;
-        command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let guard = command.stderr(writer).spawn()?;
+        let guard = Child::spawn(command.stderr(writer), Some(Arc::clone(folder)))?;
         Ok(Self { guard, reader })
     }
 
@@ -88,18 +93,11 @@ impl Process {
     /// Sends SIGTERM to the command, or SIGKILL to all its processes.
     pub(crate) fn signal(&mut self, signal: Signal) {
         if signal == Signal::KILL {
-            self.guard.stdin = None;
+            self.guard.close_stdin();
         } else {
             // This fails only if the guard has ended, which `status` will tell.
-            let _ = kill_process(Pid::from_child(&self.guard), signal);
+            let _ = kill_process(self.guard.pid, signal);
         }
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // `wait` closes stdin first, at which the guard kills all processes and exits.
-        let _ = self.guard.wait();
     }
 }
 

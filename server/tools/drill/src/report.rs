@@ -17,6 +17,8 @@ use crate::verdict::{Comparison, Guarantee, Verdict};
 const HELD: u8 = 0;
 const BROKEN: u8 = 1;
 pub const NOT_JUDGED: u8 = 2;
+/// The number of the signal is added to this.
+const INTERRUPTED: u8 = 128;
 
 /// How many records of a kind the text shows. The JSON has all.
 const MAX_RECORDS: usize = 3;
@@ -33,6 +35,8 @@ pub struct Report {
     pub(crate) notes: Vec<String>,
     /// Why the drill could not begin.
     pub(crate) error: Option<String>,
+    /// The number of the signal that has cut the drill short.
+    pub(crate) interrupted_by: Option<u8>,
     #[serde(skip)]
     is_json: bool,
 }
@@ -186,6 +190,7 @@ impl Report {
             scenarios: Vec::new(),
             notes: Vec::new(),
             error: None,
+            interrupted_by: None,
             is_json: arguments.json,
         }
     }
@@ -203,8 +208,14 @@ impl Report {
         self.count(|it| it != Verdict::FaultNotReached) < if is_whole { 2 } else { 1 }
     }
 
+    pub fn is_interrupted(&self) -> bool {
+        self.interrupted_by.is_some()
+    }
+
     pub fn exit_code(&self) -> u8 {
-        if self.count(Verdict::is_broken) > 0 {
+        if let Some(signal) = self.interrupted_by {
+            INTERRUPTED + signal
+        } else if self.count(Verdict::is_broken) > 0 {
             BROKEN
         } else if self.count(Verdict::needs_explaining) > 0 || self.has_tested_too_little() {
             NOT_JUDGED
@@ -241,6 +252,10 @@ impl Report {
         let counts =
             Vec::from_iter(counts.map(|(count, what)| format!("{count} {what}"))).join(", ");
         match self.exit_code() {
+            INTERRUPTED.. if counts.is_empty() => {
+                "The drill was interrupted before a scenario had finished.".to_owned()
+            }
+            INTERRUPTED.. => format!("The drill was interrupted. Until then: {counts}."),
             HELD => format!("The promise ({promise}) held: {counts}."),
             BROKEN => format!("The promise ({promise}) is broken: {counts}."),
             _ if self.has_tested_too_little() => format!(
@@ -314,6 +329,7 @@ mod tests {
             scenarios: verdicts.iter().map(row).collect(),
             notes: Vec::new(),
             error: None,
+            interrupted_by: None,
             is_json: false,
         }
     }

@@ -85,6 +85,7 @@ impl Observer {
                 partition: record.partition,
                 key,
                 words: words(&record.value),
+                has_id: arguments.id.iter().all(|field| field.of(&record).is_some()),
             };
             let known = self.records.entry(place(&record)).or_default();
             known.push((record, delivery));

@@ -77,6 +77,8 @@ pub(crate) struct Delivery {
     pub(crate) key: String,
     /// The [`words`] of its value.
     pub(crate) words: String,
+    /// Whether it has all fields of `--id`. If not, it looks like other records, and only their number is compared.
+    pub(crate) has_id: bool,
 }
 
 /// The runs of letters and digits in a value, each between spaces. They stay the same when the value is quoted in another.
@@ -107,6 +109,8 @@ pub(crate) struct Expected {
     /// The [`words`] of each item's value, and of each input record's.
     words: BTreeMap<Item, String>,
     pub(crate) input_words: Vec<String>,
+    /// The [`words`] of all values in each topic.
+    topics: BTreeMap<String, String>,
     /// The topics and keys whose order is judged.
     pub(crate) ordered: BTreeSet<(String, String)>,
 }
@@ -120,7 +124,7 @@ pub(crate) struct Comparison {
     pub(crate) reordered: Vec<Item>,
     /// What the reference does not have.
     pub(crate) unexpected: Vec<Item>,
-    /// The records in output topics that the reference leaves empty.
+    /// The records that may stand for missing ones of another topic.
     pub(crate) dead_letters: Vec<Item>,
 }
 
@@ -171,7 +175,15 @@ impl Expected {
             return None;
         }
         let items = first.iter().map(|it| &it.item);
+        let mut topics = BTreeMap::<String, String>::new();
+        for Delivery { item, words, .. } in first {
+            topics
+                .entry(item.topic.clone())
+                .or_default()
+                .push_str(words);
+        }
         Some(Self {
+            topics,
             items: items.filter(|it| take(&mut left, it)).cloned().collect(),
             words: first
                 .iter()
@@ -222,12 +234,70 @@ impl Expected {
             || count_quoted(self.input_words.iter(), dead_letters) >= absent.len()
     }
 
+    /// Every record in a topic that the reference leaves empty is a dead letter. If the input has a bad record, the topic
+    /// of the dead letters is not empty, and shows by having records too many while another topic lacks some.
     pub(crate) fn compare(&self, output: &[Delivery]) -> Comparison {
+        let is_in_new_topic = |delivery: &Delivery| !self.topics.contains_key(&delivery.item.topic);
+        let found = self.compare_apart_from(output, is_in_new_topic);
+        let surplus = found.duplicates.iter().chain(&found.unexpected);
+        let lacking = BTreeSet::from_iter(found.missing.iter().map(|item| &item.topic));
+        let suspects = BTreeSet::from_iter(surplus.filter(|item| !lacking.contains(&item.topic)));
+        if lacking.is_empty() || suspects.is_empty() {
+            return found;
+        }
+        let mut found = self.compare_apart_from(output, |delivery| {
+            is_in_new_topic(delivery)
+                || (suspects.contains(&delivery.item) && self.has_new_quotation(delivery))
+        });
+        // A record with neither an id nor a quotation may be a duplicate as well as a dead letter.
+        let is_obscure = |delivery: &&Delivery| {
+            !delivery.has_id
+                && suspects.contains(&delivery.item)
+                && self.quotations(delivery).next().is_none()
+        };
+        let obscure = BTreeSet::from_iter(
+            output
+                .iter()
+                .filter(is_obscure)
+                .map(|delivery| &delivery.item),
+        );
+        let letters = found
+            .duplicates
+            .extract_if(.., |item| obscure.contains(&*item));
+        found.dead_letters.extend(letters);
+        found
+    }
+
+    /// The values of the input and of other output topics that `delivery` contains.
+    fn quotations<'a>(&'a self, delivery: &'a Delivery) -> impl Iterator<Item = &'a String> {
+        let others = self
+            .words
+            .iter()
+            .filter(|(item, _)| item.topic != delivery.item.topic);
+        let values = others.map(|(_, words)| words).chain(&self.input_words);
+        values.filter(|value| delivery.words.contains(*value))
+    }
+
+    /// Whether `delivery` quotes a record that its topic does not quote without faults. A duplicate does not.
+    fn has_new_quotation(&self, delivery: &Delivery) -> bool {
+        let usual = self.topics.get(&delivery.item.topic);
+        self.quotations(delivery)
+            .any(|value| usual.is_none_or(|usual| !usual.contains(value)))
+    }
+
+    fn compare_apart_from(
+        &self,
+        output: &[Delivery],
+        is_dead_letter: impl Fn(&Delivery) -> bool,
+    ) -> Comparison {
         let mut comparison = Comparison::default();
         let mut due = counts(self.items.iter());
-        let mut strange = Vec::new();
-        for Delivery { item, .. } in output {
-            if !due.contains_key(item) {
+        let (mut strange, mut dead_letters) = (Vec::new(), Vec::new());
+        for delivery @ Delivery { item, .. } in output {
+            if is_dead_letter(delivery) {
+                dead_letters.push(delivery);
+                strange.push(item);
+            } else if !due.contains_key(item) {
                 strange.push(item);
             } else if !take(&mut due, item) {
                 comparison.duplicates.push(item.clone());
@@ -238,8 +308,8 @@ impl Expected {
         for item in strange {
             elsewhere.entry(&item.id).or_default().push(item);
         }
-        let topics = BTreeSet::from_iter(self.items.iter().map(|it| &it.topic));
-        let is_dead = |item: &Item| !topics.contains(&item.topic);
+        let dead = BTreeSet::from_iter(dead_letters.iter().map(|letter| &letter.item));
+        let is_dead = |item: &Item| dead.contains(item);
         // These include the records that are dead letters themselves, so that no letter counts twice.
         let mut absent = Vec::new();
         for item in self.items.iter().filter(|it| take(&mut due, it)) {
@@ -251,7 +321,6 @@ impl Expected {
         }
         let others = elsewhere.into_values().flatten();
         comparison.unexpected = others.filter(|it| !is_dead(it)).cloned().collect();
-        let dead_letters = Vec::from_iter(output.iter().filter(|it| is_dead(&it.item)));
         if !dead_letters.is_empty() && self.are_quoted(&absent, &dead_letters) {
             comparison.missing.clear();
         }

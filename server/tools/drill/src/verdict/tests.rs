@@ -14,14 +14,17 @@ const UNCOMMITTED: Evidence = Evidence {
 };
 
 /// Each word is a record whose key is its first letter. `a1@1` is in partition 1, and `dead:a1` in the topic `dead`.
+/// `?a1` lacks the fields of `--id`.
 fn output(words: &str) -> Vec<Delivery> {
     let delivery = |word: &str| {
         let (topic, word) = word.split_once(':').unwrap_or(("out", word));
         let (id, partition) = word.split_once('@').unwrap_or((word, "0"));
+        let has_id = !id.starts_with('?');
         Delivery {
+            has_id,
             item: Item {
                 topic: topic.to_owned(),
-                id: id.to_owned(),
+                id: if has_id { id } else { "null" }.to_owned(),
             },
             partition: partition.parse().unwrap(),
             key: id[..1].to_owned(),
@@ -223,4 +226,21 @@ fn an_allowance_excuses_only_what_the_fault_explains() {
     assert_eq!(judge("a1 a8 a9", None), NotJudged);
     assert_eq!(judge("a1 a8 a9", Some(Allowance::MovedRecords)), Passed);
     assert_eq!(judge("a1 a9", Some(Allowance::MovedRecords)), Lost);
+}
+
+#[test]
+fn a_topic_that_is_used_without_faults_can_take_dead_letters() {
+    let judge = |reference, more| {
+        let whole = output(&format!("a1 a2 {reference}"));
+        let mut expected = Expected::of(&whole, &whole).unwrap();
+        expected.input_words = Vec::from(["in1", "in2", "bad"].map(|value| words(&value.into())));
+        let found = expected.compare(&output(&format!("a1 {reference} {more}")));
+        verdict(ExactlyOnce, &found, COMMITTED)
+    };
+    assert_eq!(judge("dead:bad", "dead:in2"), Passed);
+    assert_eq!(judge("dead:?bad", "dead:?in2"), Passed);
+    assert_eq!(judge("dead:?bad", "dead:?error,a2"), Passed);
+    assert_eq!(judge("dead:?failed", "dead:?failed"), NotJudged);
+    assert_eq!(judge("dead:?bad", "dead:?bad"), Lost);
+    assert_eq!(judge("audit:?in1 audit:?in2", "audit:?in2,later"), Lost);
 }

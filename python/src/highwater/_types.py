@@ -215,6 +215,7 @@ class Request:
         answered: Whether the response has been passed to the connection. Stays False if the connection was closed
             instead, and for Produce with acks=0.
         partitions: The first 64 partitions that it names.
+        acks: In Produce, 0, 1, or -1 for all.
     """
 
     broker: int
@@ -231,3 +232,4 @@ class Request:
     commit: bool | None = field(default=None, compare=False)
     answered: bool = field(default=False, compare=False)
     partitions: list[RequestPartition] = field(default_factory=list, compare=False)
+    acks: int | None = field(default=None, compare=False)

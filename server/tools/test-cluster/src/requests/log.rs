@@ -53,6 +53,8 @@ pub struct LoggedRequest {
     pub is_answered: bool,
     /// The first 64 partitions in the request.
     pub partitions: Vec<LoggedPartition>,
+    /// In Produce, 0, 1, or -1 for `all`.
+    acks: Option<i64>,
 }
 
 /// A partition in a [`LoggedRequest`].
@@ -142,6 +144,7 @@ impl Entry {
             commit: committed.map(|flag| flag != 0),
             is_answered: false,
             partitions,
+            acks: request.body.get("Acks").and_then(Value::as_number),
         })))
     }
 

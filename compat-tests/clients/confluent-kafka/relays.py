@@ -37,6 +37,13 @@ def send(producer: Producer, batch: list[Message]) -> bool:
     return not any(errors)
 
 
+def deliver(producer: Producer, topic: str, value: str) -> bool:
+    errors = []
+    producer.produce(topic, value, on_delivery=lambda error, _: errors.append(error))
+    producer.flush()
+    return not any(errors)
+
+
 def transactional() -> Producer:
     producer = Producer({**SERVERS, "transactional.id": "relay"})
     producer.init_transactions()
@@ -148,6 +155,7 @@ def hanging() -> None:
     while send(producer, take(consumer)):
         consumer.commit(asynchronous=False)
     print("giving up")
+    Path("hangs").touch()
     time.sleep(3600)
 
 
@@ -210,7 +218,7 @@ def storing() -> None:
         consumer.commit(asynchronous=False)
 
 
-def bookmarking(is_ahead: bool = True, pause: float = 5) -> None:
+def bookmarking(is_ahead: bool = True, pause: float = 5, hangs_at: int | None = None) -> None:
     """Has no group. Notes its offset in a file, and appends the rows to another one 5 s later."""
     rows, bookmark = Path(os.environ["TMPDIR"], "rows"), Path(os.environ["TMPDIR"], "bookmark")
     rows.touch()
@@ -222,7 +230,7 @@ def bookmarking(is_ahead: bool = True, pause: float = 5) -> None:
         batch = consumer.consume(1) + consumer.consume(100, 0)
         with bookmark.open("ab") as file:
             file.write(b"\n" * len(batch))
-        time.sleep(pause)
+        time.sleep(3600 if any(message.offset() == hangs_at for message in batch) else pause)
         with rows.open("ab") as file:
             file.write(b"".join(message.value() + b"\n" for message in batch))
 
@@ -233,13 +241,131 @@ def counting() -> None:
 
 
 def recovering() -> None:
-    """Correct: like `counting`, but takes long for a batch, and longer for a restart."""
-    is_restart = Path(os.environ["TMPDIR"], "rows").exists()
-    if is_restart:
+    """Correct: like `counting`, but slow to restart. Notes each start in the working folder."""
+    with Path("starts").open("a") as file:
+        file.write(".")
+    # The two runs without faults are quick, which keeps the drill's time-out short. The restarts together exceed it.
+    restarts = len(Path("starts").read_text()) - 3
+    if restarts > 0:
         time.sleep(25)
-    # The first start is quick, which keeps the drill's time-out short. The restarts pause for so long that the drill
-    # kills them again, and together they exceed that time-out.
-    bookmarking(is_ahead=False, pause=4 if is_restart else 1)
+    bookmarking(is_ahead=False, pause=0, hangs_at=6 if 0 <= restarts < 4 else None)
+
+
+def auto_committing(is_ahead: bool = True) -> None:
+    """Leaves its commits to the client's timer, which includes the record in hand."""
+    consumer = Consumer({**SERVERS, "group.id": "relay", "enable.auto.offset.store": is_ahead})
+    consumer.subscribe(["in"])
+    while True:
+        if (message := consumer.poll(0.1)) is not None and not message.error():
+            time.sleep(0.2)
+            with Path(os.environ["TMPDIR"], "rows").open("ab") as file:
+                file.write(message.value() + b"\n")
+            if not is_ahead:
+                consumer.store_offsets(message)
+
+
+def offset_storing() -> None:
+    """Correct: lets the timer commit only what is in the file."""
+    auto_committing(is_ahead=False)
+
+
+def unacknowledged() -> None:
+    """Checks every delivery, but has acks=0."""
+    producer, consumer = Producer({**SERVERS, "acks": 0}), subscribed()
+    while send(producer, take(consumer)):
+        consumer.commit(asynchronous=False)
+
+
+def diverting() -> None:
+    """Correct: sends a bad record, and those that it cannot deliver, to `dead`."""
+    producer, consumer = Producer(SERVERS), subscribed()
+    while True:
+        for message in take(consumer):
+            name = message.value().decode()
+            if name == "v1" or not deliver(producer, "out", json.dumps({"name": name, "at": time.time_ns()})):
+                while not deliver(producer, "dead", name):
+                    pass
+        consumer.commit(asynchronous=False)
+
+
+def totalling() -> None:
+    """Keeps a running total in the working folder."""
+    producer, consumer = Producer(SERVERS), subscribed()
+    with Path("total").open("ab", buffering=0) as total:
+        while True:
+            for message in take(consumer):
+                total.write(b".")
+                deliver(producer, "out", json.dumps({"name": message.value().decode(), "total": total.tell()}))
+            consumer.commit(asynchronous=False)
+
+
+def outbox(checks: bool = True) -> None:
+    """Correct: a job that reads no topic, and marks each row once it is acknowledged."""
+    producer = Producer(SERVERS)
+    with Path(os.environ["TMPDIR"], "sent").open("ab", buffering=0) as sent:
+        for row in range(sent.tell(), 60):
+            if not deliver(producer, "out", str(row)):
+                print("not delivered")
+                if checks:
+                    return
+            print(f"row {row}")
+            sent.write(b".")
+
+
+def unchecked_outbox() -> None:
+    """Marks a row as sent although its write has failed."""
+    outbox(checks=False)
+
+
+def one_shot() -> None:
+    """Writes the same records at each start, and checks no delivery."""
+    producer = Producer(SERVERS)
+    for row in range(5):
+        deliver(producer, "out", str(row))
+
+
+def rejoining() -> None:
+    """Correct: commits as the member that it was at its assignment, and leaves the rewind to the rebalance."""
+    members = []
+    producer = transactional()
+    consumer = subscribed(on_assign=lambda consumer, _: members.append(consumer.consumer_group_metadata()))
+    while True:
+        batch = take(consumer)
+        producer.begin_transaction()
+        send(producer, batch)
+        try:
+            producer.send_offsets_to_transaction([TopicPartition("in", 0, batch[-1].offset() + 1)], members[-1])
+        except KafkaException:
+            producer.abort_transaction()
+        else:
+            producer.commit_transaction()
+
+
+def assigned() -> None:
+    """Correct: commits without being a member of its group."""
+    producer, consumer = Producer(SERVERS), Consumer({**SERVERS, **GROUP, "auto.offset.reset": "earliest"})
+    consumer.assign([TopicPartition("in", 0)])
+    while send(producer, take(consumer)):
+        consumer.commit(asynchronous=False)
+
+
+def impatient() -> None:
+    """Commits its position a second after SIGTERM, whatever is written. A second signal ends it at once."""
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+    producer, consumer = Producer(SERVERS), subscribed()
+
+    def work() -> None:
+        while send(producer, take(consumer)):
+            consumer.commit(asynchronous=False)
+
+    threading.Thread(target=work, daemon=True).start()
+    signal.sigwait([signal.SIGTERM])
+    time.sleep(1)
+    try:
+        if signal.SIGTERM not in signal.sigpending():
+            consumer.commit(asynchronous=False)
+    finally:
+        os._exit(0)
 
 
 globals()[sys.argv[1]]()

@@ -10,7 +10,8 @@ use tempfile::TempDir;
 
 use crate::cluster::Addresses;
 use crate::pace::Clock;
-use crate::process::{Process, Tail};
+use crate::process::Process;
+use crate::transcript::Transcript;
 
 /// The time between SIGTERM and SIGKILL, as in `docker stop`.
 pub(crate) const SHUTDOWN: Duration = Duration::from_secs(10);
@@ -25,7 +26,7 @@ pub(crate) struct Application {
     folder: Arc<TempDir>,
     words: Vec<String>,
     addresses: Addresses,
-    pub(crate) output: Tail,
+    pub(crate) output: Transcript,
     pub(crate) exits: Vec<ExitStatus>,
 }
 
@@ -43,7 +44,7 @@ impl Application {
             folder: Arc::new(folder.context("cannot create a temporary folder")?),
             words: words.to_vec(),
             addresses: addresses.clone(),
-            output: Tail::default(),
+            output: Transcript::default(),
             exits: Vec::new(),
         })
     }
@@ -112,9 +113,9 @@ impl Application {
         script: &str,
         limit: Duration,
     ) -> Result<Finished> {
-        let (tail, mut clock) = (Tail::default(), Clock::start());
+        let (transcript, mut clock) = (Transcript::default(), Clock::start());
         let command = self.command(&["/bin/sh", "-c", script].map(str::to_owned))?;
-        let mut process = Process::start(command, &tail, &self.folder)?;
+        let mut process = Process::start(command, &transcript, &self.folder)?;
         while clock.now() < limit {
             clock.tick().await;
             if let Some(status) = process.status()? {
@@ -124,7 +125,7 @@ impl Application {
                 }
                 return Ok(Finished {
                     is_success: status.success(),
-                    output: tail.lines(),
+                    output: transcript.lines(),
                 });
             }
         }

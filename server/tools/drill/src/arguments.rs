@@ -19,8 +19,8 @@ use crate::verdict::Guarantee;
 )]
 pub struct DrillArguments {
     /// Records for the application to read, in the format of `produce --json`; PATH may end in :key-field=NAME,
-    /// :key-separator=TEXT, :as=values or :as=records; may be repeated
-    #[arg(long, value_name = "[TOPIC=]PATH", required = true)]
+    /// :key-separator=TEXT, :as=values or :as=records; may be repeated. Leave it out if the application only writes
+    #[arg(long, value_name = "[TOPIC=]PATH", required_unless_present = "output")]
     pub(crate) input: Vec<String>,
 
     /// A topic that the application writes; may be repeated

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use highwater_cluster_client::admin::{
-    self, ClientProperties, KafkaError, REQUEST_TIMEOUT_MS, TopicPartition, requests,
+    self, ClientProperties, Committer, KafkaError, REQUEST_TIMEOUT_MS, TopicPartition, requests,
 };
 use highwater_http_client::{self as http, StatusCode, Uri};
 use highwater_storage::record_batch::RecordBatchBuilder;
@@ -21,6 +21,7 @@ use tokio::time::sleep;
 use crate::arguments::DrillArguments;
 use crate::child::{Child, until_dropped_have_ended};
 use crate::input::Record;
+use crate::requests::Request;
 
 const SETTINGS: [&str; 2] = [
     // The input may have old timestamps.
@@ -207,6 +208,12 @@ impl Cluster {
         self.list("groups", Value::Null, "groups").await
     }
 
+    /// The logged requests whose id is at least `first`.
+    pub(crate) async fn requests(&self, first: u64) -> Result<Vec<Request>> {
+        let name = format!("requests?from={first}");
+        self.list(&name, Value::Null, "requests").await
+    }
+
     /// What a `read_committed` consumer gets, by partition and offset.
     pub(crate) async fn records(&self, topic: &str) -> Result<Vec<Record>> {
         let body = json!({ "topic": topic });
@@ -242,6 +249,21 @@ impl Cluster {
             "{to} has records besides the input; the application must not write to a topic of --input"
         );
         Ok(())
+    }
+
+    /// Commits offset 0 of these partitions for a group that has no members.
+    pub(crate) async fn commit_start(
+        &self,
+        group: &str,
+        partitions: impl Iterator<Item = TopicPartition>,
+    ) -> Result<()> {
+        let offsets = partitions.map(|partition| (partition, 0)).collect();
+        let committer = Committer {
+            group: group.to_owned(),
+            member_id: String::new(),
+            generation: -1,
+        };
+        Ok(self.admin.commit(&committer, &offsets).await?)
     }
 
     pub(crate) async fn grow(&self, topic: &str, partitions: i32) -> Result<()> {

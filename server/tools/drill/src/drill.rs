@@ -10,14 +10,16 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::Semaphore;
 
 use crate::arguments::DrillArguments;
+use crate::cause::History;
 use crate::child::until_dropped_have_ended;
 use crate::input::{Input, PARTS};
-use crate::reference::{LEFT_OVER, Reference, id_advice};
+use crate::judge::Judge;
+use crate::reference::{LEFT_OVER, Reference};
 use crate::report::{Report, Row};
 use crate::run::{Halt, MISSED, Run};
 use crate::scenario::{SCENARIOS, Scenario, Step};
 use crate::steps::{Performer, check_reachable};
-use crate::verdict::{Comparison, Course, Evidence, Verdict, verdict};
+use crate::verdict::{Comparison, Course, Verdict};
 
 /// A run mostly waits. With two cores, all runs of a drill overlap.
 const JOBS_PER_CORE: usize = 8;
@@ -69,7 +71,11 @@ async fn fill(arguments: &DrillArguments, report: &mut Report) -> Result<()> {
     let chosen = Vec::from_iter(SCENARIOS.iter().filter(is_chosen));
     let jobs = jobs(arguments)?;
     let is_parallel = jobs > 1 && chosen.len() > 1;
-    let input = Input::read(arguments).await?;
+    let input = if arguments.input.is_empty() {
+        Input(Vec::new())
+    } else {
+        Input::read(arguments).await?
+    };
     status.show("Running the application twice without faults");
     report.input_records = input.count();
     let mut reference = match Box::pin(Reference::take(arguments, &input, is_parallel)).await? {
@@ -134,8 +140,12 @@ async fn try_scenario(
         Box::pin(attempt(arguments, input, reference, scenario, steps)).await
     };
     let is_reachable = |steps: &&[Step]| check_reachable(steps, reference).is_ok();
-    let after_fetch = scenario.steps_after_fetch();
-    let steps = Some(scenario.steps).filter(is_reachable).or(after_fetch);
+    let after_fetch = scenario.steps_after_fetch().filter(|_| reference.has_input);
+    let without_output = scenario.steps_without_output(reference.pace.commits_rarely);
+    let steps = without_output
+        .filter(|_| reference.topics.is_empty())
+        .or(Some(scenario.steps));
+    let steps = steps.filter(is_reachable).or(after_fetch);
     let steps = steps.unwrap_or(scenario.steps);
     if let Err(Halt::NotReached(reason)) = check_reachable(steps, reference) {
         let reason = Some(reason.to_owned());
@@ -184,8 +194,11 @@ async fn attempt(
         run: &mut run,
         reference,
         mark: 0,
+        doubt: None,
+        spares_first_write: false,
     };
     let (performed, mark) = (performer.perform(&steps).await, performer.mark);
+    let doubt = performer.doubt;
     let has_missed = matches!(performed, Err(Halt::Missed));
     let (course, reason) = match performed {
         Ok(()) => (Course::Completed, run.stall()),
@@ -195,7 +208,7 @@ async fn attempt(
         Err(Halt::Missed) => (Course::FaultNotReached, MISSED.to_owned()),
         Err(Halt::Failed(error)) => return Err(error),
     };
-    if course != Course::Completed && run.fed_parts == PARTS {
+    if course != Course::Completed && run.fed.parts == PARTS {
         run.run_check().await?;
     }
     let judge = Judge {
@@ -205,97 +218,37 @@ async fn attempt(
     };
     let (mut verdict, mut found) = judge.of(&run, false);
     let mut explained = Row::of(scenario, verdict, &found, None);
+    let end = run.log.last;
     if verdict.needs_explaining() {
         // The doctor and the application's output tell most while it still runs.
         explained.explain(scenario, &mut run, mark, found).await;
         (verdict, found) = judge.finally(&mut run).await?;
     }
     let reason = match verdict {
+        Verdict::Passed if doubt.is_some() => {
+            verdict = Verdict::FaultNotReached;
+            doubt.map(str::to_owned)
+        }
+        Verdict::Stuck if run.is_disturbed() => {
+            Some(format!("{reason}; raise --timeout if it only waits"))
+        }
         Verdict::Stuck | Verdict::FaultNotReached => Some(reason),
         Verdict::NotJudged => Some(judge.obstacle(&run, &found)),
         _ => None,
     };
     let mut row = Row::of(scenario, verdict, &found, reason);
+    row.count_records(&run, &found);
     if let Some(failure) = explained.failure.filter(|_| verdict.needs_explaining()) {
-        row.failure = Some(failure.revised(scenario.advice(verdict), found));
+        let history = History {
+            log: &run.log,
+            mark,
+            end,
+            outputs: &arguments.output,
+            is_one_to_one: reference.expected.count() == input.count(),
+            has_lost_leader: steps.contains(&Step::KillLeader),
+        };
+        let cause = history.cause(verdict, arguments.expect, &found);
+        row.failure = Some(failure.revised(cause, found));
     }
     Ok((row, has_missed))
-}
-
-/// Gathers the evidence for a verdict from a run.
-struct Judge<'a> {
-    reference: &'a Reference,
-    scenario: &'a Scenario,
-    course: Course,
-}
-
-impl Judge<'_> {
-    /// `had_moved_on` carries that evidence over a restart, after which the application may have a new group.
-    fn of(&self, run: &Run<'_>, had_moved_on: bool) -> (Verdict, Comparison) {
-        let found =
-            (self.reference.expected).compare_with(&run.seen.output(), self.scenario.allowance());
-        let has_moved_on = had_moved_on || run.seen.is_committed || run.resumes_at_end();
-        let evidence = Evidence {
-            course: self.course,
-            has_moved_on: has_moved_on && run.fed_parts == PARTS,
-            has_check_failed: !run.is_checked(),
-            has_other_output: self.other_output(run).is_some(),
-        };
-        (verdict(run.arguments.expect, &found, evidence), found)
-    }
-
-    /// Judges again after a shutdown, and after a restart if that can tell more. The application may have the missing
-    /// records in a store of its own. And if it commits no offsets, only a restart shows whether it has moved on.
-    async fn finally(&self, run: &mut Run<'_>) -> Result<(Verdict, Comparison)> {
-        if let Err(Halt::Failed(error)) = run.stop().await {
-            return Err(error);
-        }
-        let stopped = self.of(run, false);
-        let is_lost = matches!(stopped.0, Verdict::Lost | Verdict::CheckFailed);
-        let lacks_evidence =
-            stopped.0 == Verdict::Stuck && self.course == Course::Completed && !run.pace.may_commit;
-        if !is_lost && !lacks_evidence {
-            return Ok(stopped);
-        }
-        if let Err(Halt::Failed(error)) = run.start_once_more().await {
-            return Err(error);
-        }
-        // Reading everything again mends nothing: in production, nobody would know that a restart is due.
-        let counts = if is_lost {
-            !run.has_read_again()
-        } else {
-            run.resumes_at_end()
-        };
-        Ok(if counts { self.of(run, true) } else { stopped })
-    }
-
-    /// A topic that the drill does not read, and that the application writes only under the fault.
-    fn other_output<'a>(&self, run: &'a Run<'_>) -> Option<&'a String> {
-        let usual = &self.reference.habits.written;
-        let mut written = run.log.habits.written.keys();
-        written.find(|it| !usual.contains_key(*it) && !run.arguments.output.contains(it))
-    }
-
-    /// Why the output cannot be compared, and what to change.
-    fn obstacle(&self, run: &Run<'_>, found: &Comparison) -> String {
-        if let Some(topic) = self.other_output(run) {
-            format!(
-                "records are missing, and the application wrote to {topic}; if it has them, add --output {topic}"
-            )
-        } else if let Some(letter) = found.dead_letters.first() {
-            format!(
-                "records are missing, and lost unless {} stands for them; put their values into it, or use --check",
-                letter.topic
-            )
-        } else {
-            let (expected, output) = (
-                Vec::from_iter(&self.reference.records),
-                Vec::from_iter(run.seen.records()),
-            );
-            format!(
-                "the output and the reference {}",
-                id_advice(&expected, &output)
-            )
-        }
-    }
 }

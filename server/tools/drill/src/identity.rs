@@ -45,6 +45,20 @@ impl fmt::Display for Field {
 }
 
 impl Field {
+    /// Whether the field has numbers that are too small for a time since 1970, as a count or a total has.
+    pub(crate) fn is_amount(&self, records: &[&Record]) -> bool {
+        const EARLIEST_SECONDS: f64 = 1e9;
+        let is_small = |value: Value| {
+            as_json(&value)
+                .as_f64()
+                .is_some_and(|number| number.abs() < EARLIEST_SECONDS)
+        };
+        records
+            .iter()
+            .filter_map(|record| self.of(record))
+            .all(is_small)
+    }
+
     pub(crate) fn of(&self, record: &Record) -> Option<Value> {
         let (whole, path) = match self {
             Self::Key(path) => (&record.key, path),

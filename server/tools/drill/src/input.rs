@@ -112,6 +112,10 @@ impl Input {
         self.0.iter().map(|topic| topic.records.len()).sum()
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(crate) fn has(&self, topic: &str) -> bool {
         self.0.iter().any(|it| it.name == topic)
     }

@@ -34,7 +34,8 @@ impl Observer {
         input: &Ends,
     ) -> Result<()> {
         self.groups = cluster.groups().await?;
-        self.is_committed = is_committed(&self.groups, log, input, input)
+        self.is_committed = !input.is_empty()
+            && is_committed(&self.groups, log, input, input)
             && is_committed(
                 &self.groups,
                 log,

@@ -1,7 +1,7 @@
 //! How long the drill waits. A wait is measured from the application's last progress, and grows with the times that the
 //! runs without faults have shown.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tokio::time::{Instant, sleep};
 
@@ -16,6 +16,14 @@ pub(crate) const CLIENT_INTERVAL: Duration = Duration::from_secs(6);
 const STREAMS_INTERVAL: Duration = Duration::from_secs(35);
 const MOMENT: Duration = Duration::from_millis(300);
 const SECOND: Duration = Duration::from_secs(1);
+
+/// The time in ms since 1970, as in the cluster's log of requests.
+pub(crate) fn wall_ms() -> i64 {
+    SystemTime::UNIX_EPOCH
+        .elapsed()
+        .unwrap_or_default()
+        .as_millis() as i64
+}
 
 /// A clock that slows down when the drill itself is kept waiting, as on a machine that is overloaded or suspended.
 pub(crate) struct Clock {
@@ -52,6 +60,8 @@ pub(crate) struct Timing {
     /// The longest wait for any progress, and for more output.
     pub(crate) gap: Duration,
     pub(crate) output_gap: Duration,
+    /// From the last input until `--check` passed.
+    pub(crate) storing: Duration,
     /// Whether output came after the input was committed, as from an outbox.
     pub(crate) has_late_output: bool,
 }
@@ -63,6 +73,7 @@ impl Timing {
             duration: self.duration.max(other.duration),
             gap: self.gap.max(other.gap),
             output_gap: self.output_gap.max(other.output_gap),
+            storing: self.storing.max(other.storing),
             has_late_output: self.has_late_output || other.has_late_output,
         }
     }
@@ -92,6 +103,9 @@ pub(crate) struct Pace {
     pub(crate) timing: Timing,
     /// Whether the application commits offsets, or may still turn out to.
     pub(crate) may_commit: bool,
+    /// Whether the application has no output topic, and seconds between its commits. Its runs are usually made one at a
+    /// time, so they wait for a commit only where the fault or the verdict needs one.
+    pub(crate) commits_rarely: bool,
 }
 
 impl Pace {
@@ -129,6 +143,11 @@ impl Pace {
         self.has_digested(now) || (now.is_fetched && now.quiet >= pause)
     }
 
+    /// Whether an application that commits rarely has had the time for a part of the input.
+    pub(crate) fn has_stored_part(&self, now: Standing) -> bool {
+        self.commits_rarely && now.is_fetched && now.quiet >= MOMENT.max(self.timing.storing / 3)
+    }
+
     /// Whether the application has done all that it will do with its input so far.
     pub(crate) fn has_digested(&self, now: Standing) -> bool {
         (now.is_committed && now.quiet >= MOMENT) || (now.is_fetched && now.quiet >= self.idle())
@@ -164,6 +183,21 @@ impl Pace {
         least.max(self.timeout / 20) + 3 * (self.timing.startup + self.timing.output_gap)
     }
 
+    /// Like [`is_scenario_over`](Self::is_scenario_over), for an application without input. Nothing shows that it has
+    /// given up on a record, and an outbox may take a row up again only when its claim on it has expired.
+    pub(crate) fn is_writing_over(
+        &self,
+        quiet: Duration,
+        guarantee: Guarantee,
+        is_complete: bool,
+    ) -> bool {
+        match (is_complete, guarantee) {
+            (true, Guarantee::AtLeastOnce) => true,
+            (true, Guarantee::ExactlyOnce) => quiet >= self.grace(),
+            (false, _) => quiet >= self.timeout / 2 + self.grace(),
+        }
+    }
+
     /// Whether a scenario can be judged. `is_complete` says that nothing is missing.
     pub(crate) fn is_scenario_over(
         &self,
@@ -174,6 +208,9 @@ impl Pace {
         let has_finished = match guarantee {
             Guarantee::AtLeastOnce => now.is_committed || now.is_fetched,
             // Duplicates may still be on their way.
+            Guarantee::ExactlyOnce if self.commits_rarely && !now.is_committed => {
+                now.is_fetched && now.quiet >= SECOND + self.timing.storing
+            }
             Guarantee::ExactlyOnce => self.has_digested(now) && now.quiet >= SECOND,
         };
         (is_complete && has_finished)
@@ -196,9 +233,11 @@ mod tests {
                 duration: 60 * time,
                 gap: time,
                 output_gap: time,
+                storing: time,
                 has_late_output: false,
             },
             may_commit: true,
+            commits_rarely: false,
         }
     }
 
@@ -219,6 +258,12 @@ mod tests {
             assert!(!is_over(0, seconds - 1) && is_over(0, seconds));
             assert!(!is_over(5, 10 * seconds));
         }
+    }
+
+    #[test]
+    fn an_outbox_may_claim_a_row_for_half_of_the_timeout() {
+        let is_over = |seconds| pace(0).is_writing_over(seconds * SECOND, AtLeastOnce, false);
+        assert!(!is_over(32_u32) && is_over(33));
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! A user's command with all the processes that it starts, none of which outlives the drill.
 
-use std::collections::VecDeque;
 use std::io::{self, Read as _};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, ExitStatus};
@@ -8,36 +7,13 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use anyhow::{Result, bail};
-use parking_lot::Mutex;
 use rustix::process::{Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::child::Child;
 use crate::cluster::highwater;
-
-const TAIL_BYTES: usize = 8192;
-const TAIL_LINES: usize = 10;
-
-/// The end of what one or more processes have written to stdout and stderr.
-#[derive(Clone, Default)]
-pub(crate) struct Tail(Arc<Mutex<VecDeque<u8>>>);
-
-impl Tail {
-    fn add(&self, bytes: &[u8]) {
-        let mut tail = self.0.lock();
-        tail.extend(bytes);
-        let excess = tail.len().saturating_sub(TAIL_BYTES);
-        tail.drain(..excess);
-    }
-
-    pub(crate) fn lines(&self) -> Vec<String> {
-        let bytes = Vec::from(self.0.lock().clone());
-        let text = String::from_utf8_lossy(&bytes);
-        let lines = Vec::from_iter(text.lines().filter(|line| !line.trim().is_empty()));
-        let last = &lines[lines.len().saturating_sub(TAIL_LINES)..];
-        last.iter().map(|line| line.replace('\t', "    ")).collect()
-    }
-}
+use crate::pace::wall_ms;
+use crate::transcript::Transcript;
 
 /// A command that runs under a [`guard`](crate::guard). Dropping it kills all its processes.
 pub(crate) struct Process {
@@ -55,22 +31,22 @@ impl Process {
 
     pub(crate) fn start(
         mut command: Command,
-        tail: &Tail,
+        transcript: &Transcript,
         folder: &Arc<TempDir>,
     ) -> io::Result<Self> {
         let (mut output, writer) = io::pipe()?;
-        let tail = tail.clone();
+        let transcript = transcript.clone();
         let reader = thread::Builder::new().spawn(move || {
             let mut buffer = [0; 4096];
             while let Ok(count @ 1..) = output.read(&mut buffer) {
-                tail.add(&buffer[..count]);
+                transcript.add(&buffer[..count], wall_ms());
             }
         })?;
         let guard = Child::spawn(command.stderr(writer), Some(Arc::clone(folder)))?;
         Ok(Self { guard, reader })
     }
 
-    /// Whether the tail has all of the output.
+    /// Whether the transcript has all of the output.
     pub(crate) fn is_read(&self) -> bool {
         self.reader.is_finished()
     }
@@ -98,18 +74,5 @@ impl Process {
             // This fails only if the guard has ended, which `status` will tell.
             let _ = kill_process(self.guard.pid, signal);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_tail_keeps_the_last_lines() {
-        let tail = Tail::default();
-        (0..5000).for_each(|number| tail.add(format!("line {number}\n\n").as_bytes()));
-        let expected = Vec::from_iter((4990..5000).map(|number| format!("line {number}")));
-        assert_eq!(tail.lines(), expected);
     }
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 use anyhow::Result;
 
 use crate::arguments::DrillArguments;
-use crate::identity::stable_and_changing;
+use crate::commit_timer::CommitTimer;
+use crate::identity::{Field, stable_and_changing};
 use crate::input::{Input, PARTS, Record};
 use crate::pace::{Pace, Timing, Yield};
 use crate::report::Row;
@@ -27,6 +28,11 @@ pub(crate) struct Reference {
     pub(crate) topics: Vec<String>,
     pub(crate) habits: Habits,
     pub(crate) pace: Pace,
+    pub(crate) has_input: bool,
+    /// Knows nothing unless the commits are rare. Frequent ones follow the input, or are soon learnt.
+    pub(crate) commit_timer: CommitTimer,
+    /// Whether the application committed before it was shut down.
+    pub(crate) has_timely_commit: bool,
     pub(crate) can_run_side_by_side: bool,
     /// Whether `--check` fails before the application has run. Only then can it show state that is left over.
     pub(crate) has_strict_check: bool,
@@ -48,7 +54,7 @@ pub(crate) const LEFT_OVER: &str = "--check passes before the application has ru
 /// for each that it reads, their number shows that no timer holds any back, and the commit need not be awaited.
 async fn play_in_parts(run: &mut Run<'_>, is_one_to_one: bool) -> Result<(), Halt> {
     run.feed(1).await?;
-    let fed = run.ends.values().sum::<i64>() as usize;
+    let fed = run.fed.ends.values().sum::<i64>() as usize;
     let has_all = |run: &Run<'_>| is_one_to_one && run.seen.records().count() >= fed;
     run.wait(|run| has_all(run) || run.pace.is_ready(run.standing()))
         .await?;
@@ -60,7 +66,7 @@ async fn play(run: &mut Run<'_>) -> Result<(), Halt> {
     run.feed(PARTS).await?;
     loop {
         run.check_if_due().await?;
-        run.pace.may_commit = !run.log.groups.is_empty();
+        run.pace.may_commit = !run.log.groups.is_empty() && !run.input.is_empty();
         let count = run.seen.records().count();
         let result = if !run.is_checked() || (count == 0 && !run.arguments.output.is_empty()) {
             Yield::Nothing
@@ -70,7 +76,7 @@ async fn play(run: &mut Run<'_>) -> Result<(), Halt> {
             Yield::Plenty
         };
         let now = run.standing();
-        if run.pace.is_reference_over(now, result) {
+        if run.has_finished() || run.pace.is_reference_over(now, result) {
             let has_read = now.is_committed || now.is_fetched;
             return has_read
                 .then_some(())
@@ -110,15 +116,23 @@ async fn sample(run: &mut Run<'_>) -> Result<Sample, Halt> {
     })
 }
 
-/// Names the fields in which two outputs differ, and the `--id` that would make them equal.
+/// Names the fields in which two outputs differ, and what to do about it. `--id` would leave those fields out of the
+/// comparison, so it is not suggested if one looks like a result.
 pub(crate) fn id_advice(first: &[&Record], second: &[&Record]) -> String {
+    const RESET: &str = "if the application keeps state between runs, clear that with --reset";
     let (stable, changing) = stable_and_changing([first, second]);
     let options = Vec::from_iter(stable.iter().map(|field| format!("--id {field}"))).join(" ");
-    let changing = Vec::from_iter(changing.iter().map(ToString::to_string)).join(", ");
-    if stable.is_empty() || changing.is_empty() {
-        "differ; name what identifies a record with --id".to_owned()
+    let names = Vec::from_iter(changing.iter().map(Field::to_string)).join(", ");
+    if changing.iter().any(|field| field.is_amount(first)) {
+        format!(
+            "differ in {names}; {RESET}; use --id only to leave out what is no part of the result"
+        )
+    } else if stable.is_empty() || changing.is_empty() {
+        format!("differ; {RESET}; otherwise name what identifies a record with --id")
     } else {
-        format!("differ in {changing}; name what identifies a record, such as {options}")
+        format!(
+            "differ in {names}; {RESET}; otherwise name what identifies a record, such as {options}"
+        )
     }
 }
 
@@ -145,7 +159,8 @@ impl Reference {
         let mut pace = Pace {
             timeout: Duration::from_secs(arguments.timeout.into()),
             timing: Timing::default(),
-            may_commit: true,
+            may_commit: !input.is_empty(),
+            commits_rarely: false,
         };
         let mut run = Run::new(arguments, input, pace).await?;
         run.run_check().await?;
@@ -179,6 +194,9 @@ impl Reference {
                 (run, played)
             }
         };
+        let mut commit_timer = CommitTimer::default();
+        commit_timer.learn(run.log.recent_commits(), &run.log.first_times);
+        let has_timely_commit = !run.log.commits.is_empty();
         let sampled = match played {
             Ok(()) => sample(&mut run).await,
             Err(halt) => Err(halt),
@@ -205,7 +223,8 @@ impl Reference {
         pace.timing = first.timing.slowest(second.timing);
         let mut habits = second.habits;
         habits.apis.extend(first.habits.apis);
-        pace.may_commit = habits.commit_api().is_some();
+        pace.may_commit = habits.commit_api().is_some() && !input.is_empty();
+        pace.commits_rarely = arguments.output.is_empty() && commit_timer.is_slow();
         let has_records = |topic: &&String| first.output.iter().any(|it| it.item.topic == **topic);
         let input_records = input.0.iter().flat_map(|topic| &topic.records);
         expected.input_words = input_records.map(|it| words(&it.value)).collect();
@@ -220,6 +239,11 @@ impl Reference {
                 .collect(),
             habits,
             pace,
+            has_input: !input.is_empty(),
+            commit_timer: Some(commit_timer)
+                .filter(CommitTimer::is_slow)
+                .unwrap_or_default(),
+            has_timely_commit,
             can_run_side_by_side,
             has_strict_check,
             notes: Vec::new(),

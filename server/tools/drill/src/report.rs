@@ -8,8 +8,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::arguments::{DrillArguments, repeating};
+use crate::cause::Cause;
 use crate::run::Run;
-use crate::scenario::{Advice, SCENARIOS, Scenario};
+use crate::scenario::{SCENARIOS, Scenario};
 use crate::story::{self, Line};
 use crate::verdict::{Comparison, Guarantee, Verdict};
 
@@ -47,6 +48,9 @@ pub(crate) struct Row {
     fault: &'static str,
     pub(crate) verdict: Verdict,
     duplicates: usize,
+    /// How many records went into the run and came out of it, if there was a run with such topics.
+    input_records: Option<usize>,
+    output_records: Option<usize>,
     /// The verdict's count or reason.
     detail: String,
     pub(crate) failure: Option<Failure>,
@@ -64,6 +68,18 @@ pub(crate) struct Failure {
     application_output: Vec<String>,
     check_output: Vec<String>,
     repeat: String,
+}
+
+/// Says how many records went in and came out.
+fn traffic(input: Option<usize>, output: Option<usize>) -> Option<String> {
+    Some(match (input, output) {
+        (Some(input), Some(output)) => format!(
+            "{} went in, and {output} came out.",
+            counted(input, "record")
+        ),
+        (Some(input), None) => format!("{} went in.", counted(input, "record")),
+        (None, output) => format!("{} came out.", counted(output?, "record")),
+    })
 }
 
 impl Row {
@@ -88,9 +104,16 @@ impl Row {
             fault: scenario.fault,
             verdict,
             duplicates,
+            input_records: None,
+            output_records: None,
             detail,
             failure: None,
         }
+    }
+
+    pub(crate) fn count_records(&mut self, run: &Run<'_>, found: &Comparison) {
+        self.input_records = (!run.input.is_empty()).then(|| run.fed.count());
+        self.output_records = (!run.arguments.output.is_empty()).then_some(found.count);
     }
 
     /// Adds what the run can tell about a failure. The fault came after the request `mark`.
@@ -111,7 +134,7 @@ impl Row {
         let is_scenario = !scenario.steps.is_empty();
         let words = Vec::from_iter(std::env::args_os());
         let failure = Failure {
-            records: Comparison::default(),
+            records: found,
             story: story::tell(&run.log.kept, &run.events, mark),
             cause: None,
             remedy: None,
@@ -121,31 +144,37 @@ impl Row {
             check_output: run.check.iter().flat_map(|it| it.output.clone()).collect(),
             repeat: repeating(&words, is_scenario.then_some(scenario.name)),
         };
-        self.failure = Some(failure.revised(scenario.advice(self.verdict), found));
+        self.failure = Some(failure);
     }
 }
 
 impl Failure {
-    pub(crate) fn revised(self, advice: Option<Advice>, records: Comparison) -> Self {
+    pub(crate) fn revised(self, cause: Option<Cause>, records: Comparison) -> Self {
+        let (cause, remedy) = cause.map(Cause::advice).unzip();
         Self {
             records,
-            cause: advice.map(|it| it.cause),
-            remedy: advice.map(|it| it.remedy),
+            cause,
+            remedy,
             ..self
         }
     }
 
-    fn write(&self, fault: &str, out: &mut String) -> fmt::Result {
+    /// `same_cause` is an earlier row that has this cause.
+    fn write(&self, row: &Row, same_cause: Option<&Row>, out: &mut String) -> fmt::Result {
         let mut section = |label: &str, lines: &[String]| {
             let labels = std::iter::once(label).chain(std::iter::repeat(""));
             (labels.zip(lines))
                 .try_for_each(|(label, line)| writeln!(out, "  {label:12}{}", printable(line)))
         };
-        section("Fault:", &[fault.to_owned()])?;
+        section("Fault:", &[row.fault.to_owned()])?;
+        section(
+            "Records:",
+            traffic(row.input_records, row.output_records).as_slice(),
+        )?;
         let records = &self.records;
         for (label, items) in [
             ("Missing:", &records.missing),
-            ("Doubled:", &records.duplicates),
+            ("Duplicates:", &records.duplicates),
             ("Too late:", &records.reordered),
             ("Unexpected:", &records.unexpected),
             ("Diverted:", &records.dead_letters),
@@ -164,8 +193,12 @@ impl Failure {
             .iter()
             .map(|it| format!("{:5.2} s  {}", it.ms as f64 / 1000.0, it.text));
         section("Requests:", &Vec::from_iter(story))?;
-        section("Likely:", &Vec::from_iter(self.cause.map(str::to_owned)))?;
-        section("Remedy:", &Vec::from_iter(self.remedy.map(str::to_owned)))?;
+        if let Some(Row { scenario, .. }) = same_cause {
+            section("Cause:", &[format!("The same as in {scenario}.")])?;
+        } else {
+            section("Likely:", &Vec::from_iter(self.cause.map(str::to_owned)))?;
+            section("Remedy:", &Vec::from_iter(self.remedy.map(str::to_owned)))?;
+        }
         let text = |finding: &Value, field| finding[field].as_str().unwrap_or_default().to_owned();
         let findings = self
             .doctor
@@ -267,10 +300,14 @@ impl Report {
 
     fn text(&self) -> Result<String, fmt::Error> {
         let mut out = String::new();
-        for row in &self.scenarios {
+        let cause = |row: &Row| row.failure.as_ref().and_then(|failure| failure.cause);
+        for (index, row) in self.scenarios.iter().enumerate() {
             if let Some(failure) = &row.failure {
                 writeln!(out, "{}: {}", row.scenario, row.verdict)?;
-                failure.write(row.fault, &mut out)?;
+                let mut earlier = self.scenarios[..index].iter();
+                let same_cause =
+                    earlier.find(|other| failure.cause.is_some() && cause(other) == failure.cause);
+                failure.write(row, same_cause, &mut out)?;
                 writeln!(out)?;
             }
         }
@@ -284,6 +321,12 @@ impl Report {
             writeln!(out, "{}", line.trim_end())?;
         }
         writeln!(out)?;
+        let input = Some(self.input_records).filter(|count| *count > 0);
+        if let Some(traffic) = traffic(input, self.output_records)
+            && !self.scenarios.is_empty()
+        {
+            writeln!(out, "Without faults, {traffic}")?;
+        }
         for note in &self.notes {
             writeln!(out, "{}", printable(note))?;
         }

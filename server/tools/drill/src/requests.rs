@@ -6,6 +6,7 @@ use highwater_cluster_client::admin::TopicPartition;
 use serde::Deserialize;
 
 use crate::cluster::Offset;
+use crate::observer::Ends;
 
 /// A request that stays unanswered for this long is not asked for again. Its connection may be gone.
 const OPEN_MS: i64 = 45_000;
@@ -18,6 +19,7 @@ pub(crate) struct Request {
     pub(crate) id: u64,
     pub(crate) time: i64,
     pub(crate) api: String,
+    pub(crate) version: i16,
     pub(crate) topics: Vec<String>,
     pub(crate) partitions: Vec<Offset>,
     pub(crate) group: Option<String>,
@@ -26,6 +28,13 @@ pub(crate) struct Request {
     pub(crate) error: Option<String>,
     pub(crate) fault: Option<FaultKind>,
     pub(crate) answered: bool,
+    pub(crate) acks: Option<i16>,
+    /// The id of the latest request that is known to have arrived before the response to this one.
+    #[serde(skip)]
+    pub(crate) open_until: u64,
+    /// The input had at most this many records when the request arrived.
+    #[serde(skip)]
+    pub(crate) fed: i64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -41,6 +50,37 @@ impl Request {
         self.api.ends_with("OffsetCommit")
     }
 
+    /// Whether this commit has fields for a member and its generation, which KIP-447 added for transactions.
+    pub(crate) fn may_name_member(&self) -> bool {
+        self.api == "OffsetCommit" || self.version >= 3
+    }
+
+    /// Whether it is a write that does not wait for the followers.
+    pub(crate) fn lacks_acks(&self) -> bool {
+        matches!(self.acks, Some(0 | 1))
+    }
+
+    pub(crate) fn is_accepted(&self) -> bool {
+        self.answered && self.error.is_none()
+    }
+
+    pub(crate) fn records(&self) -> i64 {
+        self.partitions
+            .iter()
+            .filter_map(|place| place.records)
+            .sum()
+    }
+
+    pub(crate) fn offsets(&self) -> impl Iterator<Item = (TopicPartition, Option<i64>)> {
+        let places = self.partitions.iter();
+        places.map(|place| {
+            (
+                TopicPartition::new(&*place.topic, place.partition),
+                place.offset,
+            )
+        })
+    }
+
     fn is_heartbeat(&self) -> bool {
         self.api.ends_with("Heartbeat") || self.api == "JoinGroup"
     }
@@ -51,8 +91,29 @@ impl Request {
     }
 
     fn may_be_told(&self) -> bool {
-        self.is_write() || self.is_heartbeat() || self.api == "ListOffsets"
+        self.is_write()
+            || self.is_heartbeat()
+            || matches!(&*self.api, "ListOffsets" | "OffsetFetch")
     }
+}
+
+/// A fetch that does not just repeat an empty one.
+#[derive(Debug)]
+pub(crate) struct Move {
+    pub(crate) id: u64,
+    pub(crate) partition: TopicPartition,
+    pub(crate) offset: i64,
+    /// Whether the application has been given the record at that offset before.
+    pub(crate) is_rewind: bool,
+}
+
+/// An offset commit, whether or not it has succeeded.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Commit {
+    pub(crate) id: u64,
+    pub(crate) time: i64,
+    /// How many input records this and the earlier commits cover.
+    pub(crate) covered: i64,
 }
 
 /// What an application does in any run.
@@ -63,6 +124,10 @@ pub(crate) struct Habits {
     pub(crate) written: BTreeMap<String, i64>,
     /// The groups of which it has been a member.
     pub(crate) joined: BTreeSet<String>,
+    /// The topics whose offsets each group has committed.
+    pub(crate) committed: BTreeMap<String, BTreeSet<String>>,
+    /// The number of Produce requests for each topic.
+    pub(crate) writes: BTreeMap<String, usize>,
 }
 
 impl Habits {
@@ -95,6 +160,16 @@ pub(crate) struct Log {
     has_old_groups: bool,
     pub(crate) transactional_ids: BTreeSet<String>,
     pub(crate) last_heartbeat: u64,
+    pub(crate) moves: Vec<Move>,
+    /// The offset after the last record that a fetch has returned.
+    received: Ends,
+    pub(crate) commits: Vec<Commit>,
+    /// The highest offsets of the input in any commit.
+    covered: Ends,
+    /// The time of the first request of each API since the application last started.
+    pub(crate) first_times: BTreeMap<String, i64>,
+    /// The id of the last request before that start.
+    started_after: u64,
 }
 
 impl Log {
@@ -111,6 +186,21 @@ impl Log {
         self.fetching.clear();
         self.served.clear();
         self.has_old_groups = true;
+        self.first_times.clear();
+        self.started_after = self.last;
+    }
+
+    /// The commits since the application last started.
+    pub(crate) fn recent_commits(&self) -> &[Commit] {
+        let earlier = self
+            .commits
+            .partition_point(|commit| commit.id <= self.started_after);
+        &self.commits[earlier..]
+    }
+
+    /// How many input records the application has tried to commit.
+    pub(crate) fn covered(&self) -> i64 {
+        self.covered.values().sum()
     }
 
     /// The next fetches tell the positions anew. Those of a share consumer need not name their partitions again.
@@ -119,21 +209,30 @@ impl Log {
     }
 
     /// Takes new entries and newer states of known ones. Returns whether a write has been answered.
-    pub(crate) fn add(&mut self, requests: Vec<Request>) -> bool {
+    pub(crate) fn add(&mut self, requests: Vec<Request>, input: &Ends) -> bool {
+        let newest = requests.last().map_or(self.last, |request| request.id);
         let mut has_written = false;
-        for request in requests {
+        for mut request in requests {
             let is_new = request.id > self.last;
             if is_new {
                 self.last = request.id;
                 self.open.retain(|_, time| request.time - *time < OPEN_MS);
                 self.learn(&request);
+                if request.is_commit() {
+                    self.learn_commit(&request, input);
+                }
             }
             if request.api == "Fetch" {
                 self.follow_fetch(&request, is_new);
             }
             if (is_new && request.may_be_told()) || self.open.remove(&request.id).is_some() {
                 has_written |= request.answered && request.is_write();
+                (request.fed, request.open_until) = match self.kept.get(&request.id) {
+                    Some(known) => (known.fed, known.open_until),
+                    None => (input.values().sum(), request.id),
+                };
                 if !request.answered && request.fault != Some(FaultKind::Disconnect) {
+                    request.open_until = newest;
                     self.open.insert(request.id, request.time);
                 }
                 self.kept.insert(request.id, request);
@@ -150,13 +249,42 @@ impl Log {
             }
             if request.answered && self.fetching.get(&partition) == Some(&request.id) {
                 self.fetching.remove(&partition);
+                if let (Some(offset), Some(count @ 1..)) = (it.offset, it.records) {
+                    self.received.insert(partition.clone(), offset + count);
+                }
                 self.served
                     .extend((it.records > Some(0)).then_some(partition));
             }
         }
     }
 
+    fn learn_commit(&mut self, request: &Request, input: &Ends) {
+        for (partition, offset) in request.offsets() {
+            if let Some(group) = &request.group
+                && input.contains_key(&partition)
+            {
+                let topics = self.habits.committed.entry(group.clone()).or_default();
+                topics.insert(partition.topic.clone());
+                let covered = self.covered.entry(partition).or_default();
+                *covered = offset.unwrap_or_default().max(*covered);
+            }
+        }
+        self.commits.push(Commit {
+            id: request.id,
+            time: request.time,
+            covered: self.covered(),
+        });
+    }
+
     fn learn(&mut self, request: &Request) {
+        self.first_times
+            .entry(request.api.clone())
+            .or_insert(request.time);
+        if request.api == "Produce" {
+            for topic in &request.topics {
+                *self.habits.writes.entry(topic.clone()).or_default() += 1;
+            }
+        }
         self.habits.apis.insert(request.api.clone());
         if request.is_heartbeat() {
             self.habits.joined.extend(request.group.clone());
@@ -169,7 +297,17 @@ impl Log {
                     let position = it.offset.unwrap_or(SHARE_POSITION);
                     let lowest = self.lowest.entry(partition.clone()).or_insert(position);
                     *lowest = it.offset.unwrap_or_default().min(*lowest);
-                    self.positions.insert(partition, position);
+                    let is_rewind = self.received.get(&partition) > Some(&position);
+                    if self.positions.insert(partition.clone(), position) != Some(position)
+                        || is_rewind
+                    {
+                        self.moves.push(Move {
+                            id: request.id,
+                            partition,
+                            offset: position,
+                            is_rewind,
+                        });
+                    }
                 }
                 "Produce" => {
                     let written = self.habits.written.entry(it.topic.clone()).or_default();
@@ -225,9 +363,9 @@ mod tests {
             ..Request::default()
         };
         let mut log = Log::default();
-        assert!(!log.add(vec![produce(false, None)]));
+        assert!(!log.add(vec![produce(false, None)], &Ends::new()));
         assert!(log.wanted() == 1 && log.struck(0, "Produce").is_none());
-        assert!(log.add(vec![produce(true, Some(FaultKind::Fail))]));
+        assert!(log.add(vec![produce(true, Some(FaultKind::Fail))], &Ends::new()));
         assert!(
             log.wanted() == 2
                 && log.struck(0, "Produce").is_some()
@@ -251,12 +389,12 @@ mod tests {
             ..Request::default()
         };
         let mut log = Log::default();
-        log.add(vec![fetch(1, Some(0)), fetch(2, None)]);
+        log.add(vec![fetch(1, Some(0)), fetch(2, None)], &Ends::new());
         assert!(log.served.is_empty() && log.wanted() == 2);
-        log.add(vec![fetch(2, Some(3))]);
+        log.add(vec![fetch(2, Some(3))], &Ends::new());
         assert!(log.served.len() == 1 && log.wanted() == 3);
         log.served.clear();
-        log.add(vec![fetch(2, Some(3))]);
+        log.add(vec![fetch(2, Some(3))], &Ends::new());
         assert!(log.served.is_empty());
     }
 
@@ -269,10 +407,10 @@ mod tests {
             ..Request::default()
         };
         let mut log = Log::default();
-        log.add(vec![naming(1, "old")]);
+        log.add(vec![naming(1, "old")], &Ends::new());
         log.on_restart();
         assert!(log.groups.keys().eq(["old"]));
-        log.add(vec![naming(2, "a"), naming(3, "b")]);
+        log.add(vec![naming(2, "a"), naming(3, "b")], &Ends::new());
         assert!(log.groups.keys().eq(["a", "b"]));
     }
 }

@@ -1,6 +1,6 @@
-//! The scenarios. Each is one fault, in the steps that `steps` performs, with the usual reason for failing it.
+//! The scenarios. Each is one fault, in the steps that `steps` performs.
 
-use crate::verdict::{Allowance, Verdict};
+use crate::verdict::Allowance;
 
 /// The request that a fault waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub(crate) enum Target {
 pub(crate) enum Fault {
     /// Executes the request, and closes the connection.
     LoseResponse,
-    /// Answers with an error that clients do not retry.
+    /// Answers a write with an error that clients do not retry.
     Refuse,
     HoldOne,
     /// Holds this request and all later ones. They are dropped if the application exits.
@@ -43,9 +43,13 @@ pub(crate) enum Step {
     /// Gives the application the chance to commit although its write is held.
     AllowCommit,
     Release,
-    /// Answers the held request with this error, and serves those behind it.
-    Fail(&'static str),
+    /// Answers the held write with an error that clients retry, and serves those behind it.
+    FailWrite,
+    /// Holds a commit, and brings about a state in which the broker refuses it.
+    RefuseCommit,
     Kill,
+    /// Kills the application at several commits that arrive while input flows.
+    KillAtCommits,
     Terminate,
     Rebalance,
     Evict,
@@ -56,10 +60,25 @@ pub(crate) enum Step {
     KillLeader,
 }
 
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Advice {
-    pub(crate) cause: &'static str,
-    pub(crate) remedy: &'static str,
+impl Step {
+    /// Whether the step disturbs the application as soon as it begins.
+    pub(crate) fn is_fault(self) -> bool {
+        use Step::{
+            AbortTransaction, AddPartition, Evict, FailWrite, Kill, KillLeader, Rebalance,
+            Terminate,
+        };
+        matches!(
+            self,
+            FailWrite
+                | Kill
+                | Terminate
+                | Rebalance
+                | Evict
+                | AbortTransaction
+                | AddPartition
+                | KillLeader
+        )
+    }
 }
 
 #[derive(Debug)]
@@ -67,21 +86,18 @@ pub(crate) struct Scenario {
     pub(crate) name: &'static str,
     pub(crate) fault: &'static str,
     pub(crate) steps: &'static [Step],
-    if_lost: Advice,
-    if_doubled: Advice,
 }
 
 impl Scenario {
-    pub(crate) fn advice(&self, verdict: Verdict) -> Option<Advice> {
-        match verdict {
-            Verdict::Lost => Some(self.if_lost),
-            Verdict::Doubled => Some(self.if_doubled),
-            Verdict::CheckFailed => Some(WRONG_RESULT),
-            Verdict::Reordered => Some(OVERTAKEN),
-            Verdict::Stuck if !self.steps.is_empty() => Some(STALLED),
-            Verdict::Stuck | Verdict::NotJudged | Verdict::Passed | Verdict::FaultNotReached => {
-                None
-            }
+    /// The steps that take the place of the usual ones if there is no write to hold, because there is no output topic.
+    /// A rare commit is no sign of work in hand, as a timer may send it.
+    pub(crate) fn steps_without_output(&self, commits_rarely: bool) -> Option<&'static [Step]> {
+        use Step::{Deliver, Kill, KillAtCommits, KillLeader, PlaceLeaders, Strike, WarmUp};
+        match self.steps {
+            [_, Strike(Target::Work, _), .., Kill] => Some(&[KillAtCommits]),
+            _ if !commits_rarely => None,
+            [.., KillLeader] => Some(&[PlaceLeaders, WarmUp, Deliver(&KillLeader)]),
+            _ => self.steps_after_fetch(),
         }
     }
 
@@ -112,70 +128,11 @@ impl Scenario {
     }
 }
 
-const UNCHECKED: Advice = Advice {
-    cause: "The application commits without checking that each write succeeded. flush() also returns after a failure.",
-    remedy: "Check every delivery report or future. After a failure, exit, or seek back to the committed offsets.",
-};
-const NO_RETRY: Advice = Advice {
-    cause: "The producer does not retry, or has acks=0, and the application commits although the write failed.",
-    remedy: "Set acks=all, leave retries on, and check every delivery before the commit.",
-};
-const AHEAD: Advice = Advice {
-    cause: "Offsets are committed before the work is done, often by auto-commit.",
-    remedy: "Turn auto-commit off, or store offsets yourself, and commit only what the broker has acknowledged.",
-};
-const HASTY_SHUTDOWN: Advice = Advice {
-    cause: "Closing the consumer commits its position, while records are still in a queue or in the producer.",
-    remedy: "On shutdown, finish the work, flush the producer and check the deliveries. Close the consumer last.",
-};
-const NO_REWIND: Advice = Advice {
-    cause: "After a failed commit or an abort, the application drops the batch and reads on.",
-    remedy: "Seek back to the committed offsets, or exit.",
-};
-const NO_FIRST_OFFSET: Advice = Advice {
-    cause: "With no committed offset to go back to, the application reads on, or starts again at the end.",
-    remedy: "Set auto.offset.reset=earliest, and rewind a partition that has no committed offset to its beginning.",
-};
-const REVOKED: Advice = Advice {
-    cause: "When it loses its partitions, the application drops the records in hand, but their offsets are committed.",
-    remedy: "In the rebalance callback, finish the work before you commit, or drop both the work and its offsets.",
-};
-const LATEST: Advice = Advice {
-    cause: "With auto.offset.reset=latest, a consumer skips what a new partition got before the consumer noticed it.",
-    remedy: "Set auto.offset.reset=earliest.",
-};
-const UNREPLICATED: Advice = Advice {
-    cause: "With acks=1 or acks=0, a write counts as done before a follower has it.",
-    remedy: "Set acks=all, and check every delivery before the commit.",
-};
-const RESENT: Advice = Advice {
-    cause: "A write was sent again although the broker had it.",
-    remedy: "Set enable.idempotence=true, and leave retries to the producer.",
-};
-const REPLAYED: Advice = Advice {
-    cause: "The output and the offsets are not committed together, so the input is processed again.",
-    remedy: "Write both in one transaction, and discard the records in hand when it aborts or partitions are revoked.",
-};
-const OVERTAKEN: Advice = Advice {
-    cause: "A later write overtook one that was retried, or that another thread had in hand.",
-    remedy: "Set enable.idempotence=true, replay from a failed write on instead of resending it, and keep a key on one thread.",
-};
-const WRONG_RESULT: Advice = Advice {
-    cause: "Offsets are committed before the result is stored, or a record that is read again is stored twice.",
-    remedy: "Commit after storing, and store by a unique key, or store the offsets in the same database transaction.",
-};
-const STALLED: Advice = Advice {
-    cause: "The application backs off, keeps using a client that has failed, or skipped records without a commit.",
-    remedy: "If it only waits, raise --timeout above its longest pause. Otherwise let it exit on a fatal error.",
-};
-
 /// Stands for the runs without faults in a report, if even they break the promise.
 pub(crate) static NO_FAULT: Scenario = Scenario {
     name: "no-fault",
     fault: "None.",
     steps: &[],
-    if_lost: AHEAD,
-    if_doubled: REPLAYED,
 };
 
 pub(crate) static SCENARIOS: [Scenario; 13] = {
@@ -187,42 +144,26 @@ pub(crate) static SCENARIOS: [Scenario; 13] = {
             name: "lost-ack",
             fault: "The broker stores a write, and closes the connection without acknowledging it.",
             steps: &[WarmUp, Strike(Write, LoseResponse)],
-            if_lost: UNCHECKED,
-            if_doubled: RESENT,
         },
         Scenario {
             name: "retriable-error",
-            fault: "A write fails with NOT_ENOUGH_REPLICAS, and the writes behind it succeed.",
-            steps: &[
-                WarmUp,
-                Strike(Write, HoldOne),
-                Feed,
-                AllowWrites,
-                Fail("NOT_ENOUGH_REPLICAS"),
-            ],
-            if_lost: NO_RETRY,
-            if_doubled: REPLAYED,
+            fault: "A write fails with an error that clients retry, and the writes behind it succeed.",
+            steps: &[WarmUp, Strike(Write, HoldOne), Feed, AllowWrites, FailWrite],
         },
         Scenario {
             name: "final-error",
             fault: "A write fails with INVALID_RECORD, which clients do not retry.",
             steps: &[WarmUp, Strike(Write, Refuse)],
-            if_lost: UNCHECKED,
-            if_doubled: REPLAYED,
         },
         Scenario {
             name: "refused-commit",
-            fault: "An offset commit is refused, as during a rebalance.",
-            steps: &[WarmUp, Strike(Commit, Refuse)],
-            if_lost: NO_REWIND,
-            if_doubled: REPLAYED,
+            fault: "An offset commit is refused, as after a session timeout.",
+            steps: &[WarmUp, RefuseCommit],
         },
         Scenario {
             name: "refused-first-commit",
             fault: "The group's first offset commit is refused.",
-            steps: &[Strike(Commit, Refuse)],
-            if_lost: NO_FIRST_OFFSET,
-            if_doubled: REPLAYED,
+            steps: &[RefuseCommit],
         },
         Scenario {
             name: "aborted-transaction",
@@ -233,57 +174,41 @@ pub(crate) static SCENARIOS: [Scenario; 13] = {
                 AbortTransaction,
                 Release,
             ],
-            if_lost: NO_REWIND,
-            if_doubled: REPLAYED,
         },
         Scenario {
             name: "rebalance",
             fault: "The group rebalances in the middle of a batch.",
             steps: &[WarmUp, Strike(Work, HoldAll), Feed, Rebalance],
-            if_lost: REVOKED,
-            if_doubled: REPLAYED,
         },
         Scenario {
             name: "eviction",
             fault: "The consumer's session expires in the middle of a batch.",
             steps: &[WarmUp, Strike(Work, HoldAll), Feed, Evict],
-            if_lost: REVOKED,
-            if_doubled: REPLAYED,
         },
         Scenario {
             name: "sigkill",
             fault: "The application is killed with work in hand.",
             steps: &[WarmUp, Strike(Work, HoldAll), Feed, AllowCommit, Kill],
-            if_lost: AHEAD,
-            if_doubled: REPLAYED,
         },
         Scenario {
             name: "sigkill-before-commit",
             fault: "The application is killed after its work, and before the commit.",
             steps: &[WarmUp, Strike(Commit, HoldAll), Kill],
-            if_lost: AHEAD,
-            if_doubled: REPLAYED,
         },
         Scenario {
             name: "sigterm",
             fault: "The application is told to shut down with work in hand.",
             steps: &[WarmUp, Strike(Work, HoldAll), Feed, AllowWrites, Terminate],
-            if_lost: HASTY_SHUTDOWN,
-            if_doubled: REPLAYED,
         },
         Scenario {
             name: "new-partition",
             fault: "The input gets a new partition, which has records before the consumer notices it.",
             steps: &[WarmUp, AddPartition],
-            if_lost: LATEST,
-            if_doubled: REPLAYED,
         },
         Scenario {
             name: "killed-leader",
             fault: "The leader is killed with a write that no follower has yet.",
             steps: &[PlaceLeaders, WarmUp, Strike(Work, HoldAll), KillLeader],
-            if_lost: UNREPLICATED,
-            if_doubled: RESENT,
         },
     ]
 };

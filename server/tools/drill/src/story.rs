@@ -43,7 +43,11 @@ fn describe(request: &Request) -> String {
     let end = match request.commit {
         Some(true) => " (commit)",
         Some(false) => " (abort)",
-        None => "",
+        None => match request.acks {
+            Some(0) => " (acks=0)",
+            Some(1) => " (acks=1)",
+            _ => "",
+        },
     };
     let outcome = match (&request.error, request.answered) {
         (Some(error), _) => error,
@@ -62,7 +66,7 @@ fn describe(request: &Request) -> String {
 /// The requests around the fault, which came after the request `mark`, and the events.
 pub(crate) fn tell(requests: &BTreeMap<u64, Request>, events: &[Event], mark: u64) -> Vec<Line> {
     let is_routine = |it: &&Request| match it.error.as_deref() {
-        None => it.api.ends_with("Heartbeat"),
+        None => it.api.ends_with("Heartbeat") || it.api == "OffsetFetch",
         Some(error) => error == "MEMBER_ID_REQUIRED",
     };
     let mut all = Vec::from_iter(requests.values().filter(|it| !is_routine(it)));

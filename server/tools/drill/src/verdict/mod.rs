@@ -13,7 +13,7 @@ use serde_json::Value;
 pub(crate) enum Guarantee {
     /// No record is lost; duplicates are only counted
     AtLeastOnce,
-    /// No record is lost or doubled, as a read_committed consumer sees the output
+    /// No record is lost or duplicated, as a read_committed consumer sees the output
     ExactlyOnce,
 }
 
@@ -51,7 +51,7 @@ impl fmt::Display for Verdict {
         f.pad(match self {
             Self::Passed => "passed",
             Self::Lost => "lost",
-            Self::Doubled => "doubled",
+            Self::Doubled => "duplicated",
             Self::Reordered => "reordered",
             Self::CheckFailed => "check failed",
             Self::Stuck => "stuck",
@@ -117,6 +117,9 @@ pub(crate) struct Expected {
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Comparison {
+    /// How many records the output has.
+    #[serde(skip)]
+    pub(crate) count: usize,
     pub(crate) missing: Vec<Item>,
     /// An entry for each copy too many.
     pub(crate) duplicates: Vec<Item>,
@@ -325,6 +328,7 @@ impl Expected {
             comparison.missing.clear();
         }
         comparison.dead_letters = dead_letters.iter().map(|it| it.item.clone()).collect();
+        comparison.count = output.len();
         comparison.reordered = self.reordered(output);
         comparison
     }

@@ -47,6 +47,13 @@ fn verdicts(words: &str, evidence: Evidence) -> [Verdict; 2] {
     [AtLeastOnce, ExactlyOnce].map(|guarantee| verdict(guarantee, &found, evidence))
 }
 
+fn flawless(count: usize) -> Comparison {
+    Comparison {
+        count,
+        ..Comparison::default()
+    }
+}
+
 fn ids(items: &[Item]) -> Vec<&str> {
     items.iter().map(|it| &*it.id).collect()
 }
@@ -85,9 +92,9 @@ fn a_first_delivery_behind_a_later_one_of_its_key_is_reordered() {
 fn order_counts_only_if_asked_for_and_within_a_partition() {
     let reference = output("a1 a2");
     let unordered = Expected::of(&reference, &reference).unwrap();
-    assert_eq!(unordered.compare(&output("a2 a1")), Comparison::default());
-    assert_eq!(compare("a1 a2", "a2 a1@1"), Comparison::default());
-    assert_eq!(compare("a2 a1@1", "a1 a2"), Comparison::default());
+    assert_eq!(unordered.compare(&output("a2 a1")), flawless(2));
+    assert_eq!(compare("a1 a2", "a2 a1@1"), flawless(2));
+    assert_eq!(compare("a2 a1@1", "a1 a2"), flawless(2));
 }
 
 #[test]
@@ -146,7 +153,7 @@ fn a_copy_in_one_topic_does_not_make_up_for_another_topic() {
 #[test]
 fn equal_records_are_counted() {
     assert_eq!(ids(&compare("a1 a1", "a1").missing), ["a1"]);
-    assert_eq!(compare("a1 a1", "a1 a1"), Comparison::default());
+    assert_eq!(compare("a1 a1", "a1 a1"), flawless(2));
 }
 
 #[test]

@@ -1,28 +1,28 @@
 //! One run: a cluster, and the application, which is fed, watched and restarted while the drill waits.
 
-use std::time::{Duration, SystemTime};
+mod process;
+
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use highwater_cluster_client::admin::TopicPartition;
 use highwater_diagnosis::text::duration;
-use rustix::process::Signal;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::Instant;
 
-use crate::application::{Application, Finished, SHUTDOWN};
+use crate::application::{Application, Finished};
 use crate::arguments::DrillArguments;
 use crate::cluster::Cluster;
-use crate::input::{self, Input, PARTS};
-use crate::observer::{Ends, Observer};
-use crate::pace::{CLIENT_INTERVAL, Clock, Pace, Standing};
+use crate::feed::Feed;
+use crate::input::Input;
+use crate::observer::Observer;
+use crate::pace::{CLIENT_INTERVAL, Clock, Pace, Standing, wall_ms};
 use crate::requests::Log;
 use crate::story::Event;
 
 /// How often the output and the offsets are read when no request suggests a change.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Each exit adds this to the wait before the next start, up to [`MANY_EXITS`].
-const BACKOFF: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// So many exits before the first fetch end a run.
 pub(crate) const FAILED_STARTS: usize = 5;
 /// After so many exits, new output is not progress: the application may repeat itself with each start.
@@ -61,6 +61,9 @@ struct Progress {
 enum Phase {
     NotStarted,
     Running,
+    /// It has been sent a signal, and will be started again.
+    Signalled,
+    Finished,
     RestartAt(Duration),
     Stopped,
 }
@@ -80,13 +83,12 @@ pub(crate) struct Run<'a> {
     pub(crate) pace: Pace,
     /// Whether an exit with an error ends the run.
     pub(crate) must_not_crash: bool,
-    /// Whether the remaining input goes to an added partition.
-    pub(crate) has_new_partition: bool,
-    pub(crate) has_fault_after_fetch: bool,
+    /// Whether there has been a fault that no request shows.
+    pub(crate) has_timed_fault: bool,
     /// Whether the application has work in hand: a held request, or records just fetched. Its exit drops that.
     pub(crate) is_holding: bool,
-    pub(crate) fed_parts: usize,
-    pub(crate) ends: Ends,
+    pub(crate) fed: Feed<'a>,
+    fed_at: Duration,
     phase: Phase,
     clock: Clock,
     progress: Progress,
@@ -98,6 +100,7 @@ pub(crate) struct Run<'a> {
     /// Keeps a large output from being read all the time.
     next_look: Instant,
     checked_at: Duration,
+    has_check_passed: bool,
     has_news: bool,
 }
 
@@ -139,11 +142,10 @@ impl<'a> Run<'a> {
             check: None,
             pace,
             must_not_crash: false,
-            has_new_partition: false,
-            has_fault_after_fetch: false,
+            has_timed_fault: false,
             is_holding: false,
-            fed_parts: 0,
-            ends: input.partitions().map(|it| (it, 0)).collect(),
+            fed: Feed::new(input),
+            fed_at: Duration::ZERO,
             phase: Phase::NotStarted,
             clock: Clock::start(),
             progress: Progress::default(),
@@ -153,15 +155,15 @@ impl<'a> Run<'a> {
             looked_at: Duration::ZERO,
             next_look: Instant::now(),
             checked_at: Duration::ZERO,
+            has_check_passed: false,
             has_news: false,
         })
     }
 
     pub(crate) fn note(&mut self, text: impl Into<String>) {
-        let time = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         self.events.push(Event {
             after: self.log.last,
-            time: time.as_millis() as i64,
+            time: wall_ms(),
             text: text.into(),
         });
     }
@@ -170,7 +172,7 @@ impl<'a> Run<'a> {
         let is_at_end = |(partition, end)| self.log.positions.get(partition).unwrap_or(&0) >= end;
         Standing {
             quiet: self.clock.now() - self.progress_at,
-            is_fetched: self.ends.iter().all(is_at_end),
+            is_fetched: self.fed.ends.iter().all(is_at_end),
             is_committed: self.seen.is_committed,
         }
     }
@@ -178,7 +180,7 @@ impl<'a> Run<'a> {
     /// How many of the input's partitions the application has fetched from since it last started.
     pub(crate) fn fetched_partitions(&self) -> usize {
         let is_fetched = |partition: &&TopicPartition| self.log.positions.contains_key(partition);
-        self.ends.keys().filter(is_fetched).count()
+        self.fed.ends.keys().filter(is_fetched).count()
     }
 
     /// How many records the application has sent to the output topics.
@@ -190,7 +192,7 @@ impl<'a> Run<'a> {
     }
 
     /// Starts the application unless it has been started, and waits until it reads. Input that came earlier would be
-    /// skipped by a consumer that begins at the end.
+    /// skipped by a consumer that begins at the end. Without input, waits until the application writes.
     pub(crate) async fn begin(&mut self) -> Result<(), Halt> {
         if self.phase != Phase::NotStarted {
             return Ok(());
@@ -202,7 +204,13 @@ impl<'a> Run<'a> {
             let has_succeeded = run.application.exits.iter().any(|it| it.success());
             has_succeeded && run.log.habits.apis.contains("ListOffsets")
         };
-        let is_reading = |run: &Self| run.fetched_partitions() > 0 || has_looked(run);
+        let is_reading = |run: &Self| {
+            if run.input.is_empty() {
+                run.has_finished() || !run.log.habits.written.is_empty()
+            } else {
+                run.fetched_partitions() > 0 || has_looked(run)
+            }
+        };
         let is_hopeless = |run: &Self| run.application.exits.len() >= FAILED_STARTS;
         let patience = self.pace.patience();
         self.wait_at_most(patience, |run| is_reading(run) || is_hopeless(run))
@@ -214,13 +222,22 @@ impl<'a> Run<'a> {
                 let why = format!("ran for {}", duration(patience.as_millis() as u64));
                 (why, "; raise --timeout if it only starts slowly")
             };
+            let (lack, duty) = if self.input.is_empty() {
+                (
+                    "writing",
+                    "have records to write, from --input or put in place by --reset",
+                )
+            } else {
+                ("reading the input", "read the topic of --input")
+            };
             return Err(Halt::Stuck(format!(
-                "the application {why} without reading the input; it must connect to KAFKA_BOOTSTRAP_SERVERS, \
-                 {{bootstrap}} or --port, and read the topic of --input{if_slow}"
+                "the application {why} without {lack}; it must connect to KAFKA_BOOTSTRAP_SERVERS, \
+                 {{bootstrap}} or --port, and {duty}{if_slow}"
             )));
         }
         self.pace.timing.startup = self.pace.timing.startup.max(self.clock.now());
-        let reads_all = |run: &Self| run.fetched_partitions() == run.ends.len() || has_looked(run);
+        let reads_all =
+            |run: &Self| run.fetched_partitions() == run.fed.ends.len() || has_looked(run);
         self.wait_at_most(CLIENT_INTERVAL, reads_all).await?;
         Ok(())
     }
@@ -228,27 +245,29 @@ impl<'a> Run<'a> {
     /// Writes the next `count` parts of the input, as far as there are any.
     pub(crate) async fn feed(&mut self, count: usize) -> Result<(), Halt> {
         self.begin().await?;
-        let parts = self.fed_parts..PARTS.min(self.fed_parts + count);
-        self.fed_parts = parts.end;
-        for topic in &self.input.0 {
-            let records = &topic.records[input::share(topic.records.len(), parts.clone())];
-            let added = self.has_new_partition.then_some(topic.partitions);
-            for index in 0..=topic.partitions {
-                let own = records
-                    .iter()
-                    .filter(|it| added.unwrap_or(it.partition) == index);
-                let partition = TopicPartition::new(&*topic.name, index);
-                for (batch, count) in input::batches(&Vec::from_iter(own))? {
-                    let end = self.ends.entry(partition.clone()).or_default();
-                    self.cluster.produce(&partition, batch, *end).await?;
-                    *end += count;
-                    self.seen.is_committed = false;
-                }
-            }
-        }
-        (self.progress_at, self.output_at) = (self.clock.now(), self.clock.now());
-        (self.check, self.committed_at) = (None, None);
+        let before = self.fed.count();
+        self.fed.write_parts(&self.cluster, count).await?;
+        self.note_input(before);
         Ok(())
+    }
+
+    /// To be called after a write to the input, which had `before` records.
+    pub(crate) fn note_input(&mut self, before: usize) {
+        let now = self.clock.now();
+        self.seen.is_committed &= self.fed.count() == before;
+        (self.progress_at, self.output_at, self.fed_at) = (now, now, now);
+        (self.check, self.committed_at) = (None, None);
+    }
+
+    /// Whether the application is ready for more input.
+    pub(crate) fn is_ready(&self) -> bool {
+        let now = self.standing();
+        self.pace.is_ready(now) || (self.application.is_running() && self.pace.has_stored_part(now))
+    }
+
+    /// Whether an application without input has done its job and exited.
+    pub(crate) fn has_finished(&self) -> bool {
+        self.phase == Phase::Finished
     }
 
     pub(crate) fn renew_patience(&mut self) {
@@ -286,12 +305,13 @@ impl<'a> Run<'a> {
     pub(crate) fn stall(&self) -> String {
         let quiet = duration(self.standing().quiet.as_millis() as u64);
         let position = |partition| self.log.positions.get(partition).copied();
-        let mut ends = self.ends.iter();
+        let mut ends = self.fed.ends.iter();
         let place = match ends.find(|(it, end)| position(it).unwrap_or(0) < **end) {
             Some((partition, end)) => match position(partition) {
                 Some(offset) => format!("at offset {offset} of {end} in {partition}"),
                 None => format!("without reading {partition}"),
             },
+            None if self.input.is_empty() => "with records still to write".to_owned(),
             None if self.seen.is_committed => "with the input committed".to_owned(),
             None => "with the input fetched, but not committed".to_owned(),
         };
@@ -309,9 +329,8 @@ impl<'a> Run<'a> {
     }
 
     pub(crate) async fn read_log(&mut self) -> Result<()> {
-        let name = format!("requests?from={}", self.log.wanted());
-        let requests = self.cluster.list(&name, Value::Null, "requests").await?;
-        self.has_news |= self.log.add(requests);
+        let requests = self.cluster.requests(self.log.wanted()).await?;
+        self.has_news |= self.log.add(requests, &self.fed.ends);
         Ok(())
     }
 
@@ -319,11 +338,11 @@ impl<'a> Run<'a> {
         let (began, was_committed) = (Instant::now(), self.seen.is_committed);
         let (cluster, log) = (&self.cluster, &self.log);
         self.seen
-            .look(cluster, self.arguments, log, &self.ends)
+            .look(cluster, self.arguments, log, &self.fed.ends)
             .await?;
         self.next_look = Instant::now() + began.elapsed().min(LOOK_INTERVAL);
         (self.looked_at, self.has_news) = (self.clock.now(), false);
-        if self.seen.is_committed {
+        if self.seen.is_committed || self.input.is_empty() {
             self.committed_at.get_or_insert(self.looked_at);
         }
         self.note_progress(was_committed);
@@ -332,18 +351,24 @@ impl<'a> Run<'a> {
 
     fn note_progress(&mut self, was_committed: bool) {
         let (now, old) = (self.clock.now(), self.progress);
-        let positions = self.ends.keys().filter_map(|it| self.log.positions.get(it));
+        let positions = self
+            .fed
+            .ends
+            .keys()
+            .filter_map(|it| self.log.positions.get(it));
         let is_endless = self.application.exits.len() > MANY_EXITS
             || (self.committed_at).is_some_and(|at| now > at + 5 * self.pace.timeout);
         let new = Progress {
             fetched: old.fetched.max(positions.sum()),
-            written: self.written().min(MANY_WRITES * self.input.count() as i64),
+            written: self
+                .written()
+                .min(MANY_WRITES * self.input.count().max(old.output) as i64),
             output: if is_endless {
                 old.output
             } else {
                 self.seen.distinct()
             },
-            committed: old.committed.max(self.seen.committed(&self.ends)),
+            committed: old.committed.max(self.seen.committed(&self.fed.ends)),
         };
         if new == old {
             return;
@@ -370,6 +395,10 @@ impl<'a> Run<'a> {
             let had_failed = self.check.as_ref().is_some_and(|it| !it.is_success);
             self.run_check().await?;
             self.pace.timing.has_late_output |= had_failed && now.is_committed && self.is_checked();
+            if self.is_checked() && !self.has_check_passed && !self.is_disturbed() {
+                self.has_check_passed = true;
+                self.pace.timing.storing = self.clock.now() - self.fed_at;
+            }
         }
         Ok(())
     }
@@ -388,116 +417,22 @@ impl<'a> Run<'a> {
         self.arguments.check.is_none() || self.check.as_ref().is_some_and(|it| it.is_success)
     }
 
-    /// Does what an orchestrator does, and reads the log.
-    async fn supervise(&mut self) -> Result<(), Halt> {
-        let exit = self.application.take_exit()?;
-        self.read_log().await?;
-        if let Some(status) = exit {
-            self.note(format!("the application ended ({status})"));
-            if self.must_not_crash && !status.success() {
-                return Err(Halt::Stuck(format!("the application ended ({status})")));
-            }
-            self.bury().await?;
-            if self.phase == Phase::Running {
-                let backoff = BACKOFF * self.application.exits.len().min(MANY_EXITS) as u32;
-                self.phase = Phase::RestartAt(self.clock.now() + backoff);
-            }
-        }
-        if matches!(self.phase, Phase::RestartAt(time) if time <= self.clock.now()) {
-            self.log.on_restart();
-            self.application.start()?;
-            self.phase = Phase::Running;
-            self.note("the application is started again");
-        }
-        Ok(())
-    }
-
-    /// Drops a dead process's held requests, and ends its sessions and transactions, which would otherwise keep its
-    /// successor waiting for their time-outs. A conflict means that there is nothing to end.
-    async fn bury(&mut self) -> Result<()> {
-        let cluster = &self.cluster;
-        if cluster.attempt("drop_requests", json!({})).await?.is_ok() {
-            cluster.call("clear_request_faults", json!({})).await?;
-        }
-        self.is_holding = false;
-        for group in cluster.groups().await? {
-            let body = json!({ "group": group.group });
-            cluster.attempt("expire_sessions", body).await?.ok();
-        }
-        for id in std::mem::take(&mut self.log.transactional_ids) {
-            let body = json!({ "transactional_id": id });
-            cluster.attempt("expire_transaction", body).await?.ok();
-        }
-        Ok(())
-    }
-
-    /// Sends SIGTERM or SIGKILL, and returns whether the application has ended within `limit`.
-    pub(crate) async fn signal(&mut self, signal: Signal, limit: Duration) -> Result<bool, Halt> {
-        if self.application.is_running() {
-            let name = if signal == Signal::TERM {
-                "SIGTERM"
-            } else {
-                "SIGKILL"
-            };
-            self.note(format!("the drill sends {name}"));
-            self.application.signal(signal);
-        }
-        self.await_exit(limit).await
-    }
-
-    async fn await_exit(&mut self, limit: Duration) -> Result<bool, Halt> {
-        self.wait_at_most(limit, |run| !run.application.is_running())
-            .await
-    }
-
-    /// Waits for the end of an application that has been sent SIGTERM, and kills it if it takes too long.
-    pub(crate) async fn await_shutdown(&mut self) -> Result<(), Halt> {
-        if !self.await_exit(SHUTDOWN + self.pace.timing.gap).await? {
-            self.signal(Signal::KILL, self.pace.patience()).await?;
-        }
-        Ok(())
-    }
-
-    /// Starts the application after [`stop`](Self::stop), lets it find its position and write what it has stored, and
-    /// stops it again.
-    pub(crate) async fn start_once_more(&mut self) -> Result<(), Halt> {
-        self.log.on_restart();
-        self.application.start()?;
-        let is_decided = |run: &Self| run.fetched_partitions() > 0 || !run.application.is_running();
-        self.wait_at_most(self.pace.patience(), is_decided).await?;
-        self.renew_patience();
-        let grace = self.pace.grace();
-        self.wait_at_most(self.pace.patience(), |run| run.standing().quiet >= grace)
-            .await?;
-        self.stop().await
-    }
-
     /// Whether the application has fetched any of the input since it last started.
     pub(crate) fn has_read_again(&self) -> bool {
         let is_read = |(partition, end)| self.log.lowest.get(partition).is_some_and(|it| it < end);
-        self.ends.iter().any(is_read)
+        self.fed.ends.iter().any(is_read)
     }
 
     /// Whether the fault has happened.
     pub(crate) fn is_disturbed(&self) -> bool {
-        self.has_new_partition
-            || self.has_fault_after_fetch
+        self.fed.has_new_partition
+            || self.has_timed_fault
             || self.log.kept.values().any(|it| it.fault.is_some())
     }
 
     /// Whether an application that commits no offsets has skipped the whole input since it last started.
     pub(crate) fn resumes_at_end(&self) -> bool {
         let is_skipped = |(partition, end)| self.log.lowest.get(partition).unwrap_or(&0) >= end;
-        !self.pace.may_commit && self.ends.iter().all(is_skipped)
-    }
-
-    /// Shuts the application down for good, so that it writes what it still has, and reads the result.
-    pub(crate) async fn stop(&mut self) -> Result<(), Halt> {
-        (self.phase, self.must_not_crash) = (Phase::Stopped, false);
-        self.cluster.call("clear_request_faults", json!({})).await?;
-        self.signal(Signal::TERM, Duration::ZERO).await?;
-        self.await_shutdown().await?;
-        self.look().await?;
-        Ok(self.run_check().await?)
+        !self.pace.may_commit && !self.input.is_empty() && self.fed.ends.iter().all(is_skipped)
     }
 }

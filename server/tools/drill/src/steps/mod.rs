@@ -1,5 +1,9 @@
 //! Performs the steps of a scenario.
 
+mod after_fetch;
+mod at_commits;
+mod refusals;
+
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
@@ -9,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::input::PARTS;
-use crate::pace::CLIENT_INTERVAL;
+use crate::pace::{CLIENT_INTERVAL, wall_ms};
 use crate::reference::Reference;
 use crate::requests::FaultKind;
 use crate::run::{FAILED_STARTS, Halt, Run};
@@ -20,13 +24,6 @@ const LEADER: i32 = 2;
 const COORDINATOR: i32 = 1;
 /// Time for a client to act on a response.
 const REACTION: Duration = Duration::from_millis(500);
-/// Time for a client to hand fetched records to the application, and the times to try if that was too short.
-const HANDOVER: Duration = Duration::from_millis(100);
-const LATER_HANDOVERS: [Duration; 3] = [
-    Duration::from_millis(300),
-    Duration::from_millis(900),
-    Duration::from_millis(2700),
-];
 /// How long a write stays held after SIGTERM, and how long a consumer has to fetch new input or find a new partition.
 const SHORT_WAIT: Duration = Duration::from_secs(3);
 
@@ -35,31 +32,28 @@ struct Aim {
     api: &'static str,
     topics: Vec<String>,
     when: &'static str,
-    /// The error with which the request is refused.
-    error: &'static str,
 }
 
 fn aim(target: Target, reference: &Reference) -> Result<Aim, Halt> {
-    let of = |api, error| Aim {
+    let of = |api| Aim {
         api,
         topics: Vec::new(),
         when: "before",
-        error,
     };
     let lacks = |reason| Err(Halt::NotReached(reason));
-    match (target, reference.habits.commit_api()) {
+    let commit_api = reference.habits.commit_api();
+    match (target, commit_api.filter(|_| reference.has_input)) {
         (Target::Write | Target::Work, _) if !reference.topics.is_empty() => Ok(Aim {
             topics: reference.topics.clone(),
-            ..of("Produce", "INVALID_RECORD")
+            ..of("Produce")
         }),
         (Target::Write, _) => lacks("there is no --output with records"),
         (Target::EndOfTransaction, _) if reference.habits.apis.contains("EndTxn") => {
-            Ok(of("EndTxn", "INVALID_TXN_STATE"))
+            Ok(of("EndTxn"))
         }
         (Target::EndOfTransaction, _) => lacks("the application uses no transactions"),
         (Target::Commit | Target::Work, None) => lacks("the application commits no offsets"),
-        (Target::Commit, Some(api @ "TxnOffsetCommit")) => Ok(of(api, "ILLEGAL_GENERATION")),
-        (Target::Commit, Some(api)) => Ok(of(api, "REBALANCE_IN_PROGRESS")),
+        (Target::Commit, Some(api)) => Ok(of(api)),
         (Target::Work, Some(_)) => Ok(Aim {
             when: "after",
             ..aim(Target::Commit, reference)?
@@ -71,6 +65,12 @@ fn aim(target: Target, reference: &Reference) -> Result<Aim, Halt> {
 pub(crate) fn check_reachable(steps: &[Step], reference: &Reference) -> Result<(), Halt> {
     steps.iter().try_for_each(|step| match step {
         Step::Strike(target, _) => aim(*target, reference).map(drop),
+        Step::RefuseCommit | Step::KillAtCommits => aim(Target::Commit, reference).map(drop),
+        Step::Deliver(_) | Step::AddPartition | Step::Rebalance | Step::Evict
+            if !reference.has_input =>
+        {
+            Err(Halt::NotReached("there is no --input"))
+        }
         Step::Deliver(fault) => check_reachable(&[**fault], reference),
         Step::Rebalance | Step::Evict if reference.habits.joined.is_empty() => {
             Err(Halt::NotReached("the application joins no group"))
@@ -84,6 +84,10 @@ pub(crate) struct Performer<'r, 'a> {
     pub(crate) reference: &'r Reference,
     /// The id of the last request before the fault.
     pub(crate) mark: u64,
+    /// Why the fault may have met no work. The run then goes on, and can fail, but not pass.
+    pub(crate) doubt: Option<&'static str>,
+    /// Whether a fault lets the first write to a topic pass. That is the warm-up of an application without input.
+    pub(crate) spares_first_write: bool,
 }
 
 impl Performer<'_, '_> {
@@ -94,16 +98,22 @@ impl Performer<'_, '_> {
         }
         let run = &mut *self.run;
         // The last part waits until the application has recovered, so that even one that has skipped records commits.
-        if run.fed_parts < PARTS {
-            run.feed(PARTS - 1 - run.fed_parts).await?;
-            run.wait(|run| run.pace.is_ready(run.standing())).await?;
+        if run.fed.parts < PARTS {
+            run.feed(PARTS - 1 - run.fed.parts).await?;
+            run.wait(Run::is_ready).await?;
             run.feed(1).await?;
         }
         loop {
             run.check_if_due().await?;
             let found = self.reference.expected.compare(&run.seen.output());
             let is_complete = found.missing.is_empty() && run.is_checked();
-            if (run.pace).is_scenario_over(run.standing(), run.arguments.expect, is_complete) {
+            let (now, guarantee) = (run.standing(), run.arguments.expect);
+            let is_over = if run.input.is_empty() {
+                run.has_finished() || run.pace.is_writing_over(now.quiet, guarantee, is_complete)
+            } else {
+                run.pace.is_scenario_over(now, guarantee, is_complete)
+            };
+            if is_over {
                 return Ok(());
             }
             run.tick().await?;
@@ -112,11 +122,11 @@ impl Performer<'_, '_> {
 
     async fn step(&mut self, step: Step) -> Result<(), Halt> {
         let run = &mut *self.run;
+        if step.is_fault() {
+            run.application.output.mark_fault(wall_ms());
+        }
         match step {
-            Step::WarmUp => {
-                run.feed(1).await?;
-                run.wait(|run| run.pace.is_ready(run.standing())).await
-            }
+            Step::WarmUp => self.warm_up().await,
             Step::Strike(target, fault) => self.strike(target, fault).await,
             Step::Feed => run.feed(1).await,
             Step::Deliver(fault) => self.deliver(*fault).await,
@@ -127,19 +137,16 @@ impl Performer<'_, '_> {
             }
             Step::AllowCommit => {
                 let is_over = |run: &Run<'_>| run.seen.is_committed || !run.is_holding;
-                // Without an output topic, the held request is the commit itself.
-                if run.pace.may_commit && !self.reference.topics.is_empty() {
+                if run.pace.may_commit {
                     run.wait_at_most(run.pace.commit_interval(), is_over)
                         .await?;
                 }
                 Ok(())
             }
             Step::Release => self.release().await,
-            Step::Fail(error) => {
-                self.require("release_requests", json!({ "error": error }))
-                    .await?;
-                self.release().await
-            }
+            Step::FailWrite => self.fail_write().await,
+            Step::RefuseCommit => self.refuse_commit().await,
+            Step::KillAtCommits => self.kill_at_commits().await,
             // An application that has given up on the held request has died with its work in hand all the same.
             Step::Kill if !run.is_holding && run.application.exits.is_empty() => {
                 self.require_hold()
@@ -178,6 +185,28 @@ impl Performer<'_, '_> {
         }
     }
 
+    async fn warm_up(&mut self) -> Result<(), Halt> {
+        if self.run.input.is_empty() {
+            self.spares_first_write = true;
+            return Ok(());
+        }
+        if self.run.pace.commits_rarely {
+            self.commit_start().await?;
+        }
+        self.run.feed(1).await?;
+        self.run.wait(Run::is_ready).await
+    }
+
+    /// Gives the application's groups an offset to go back to, without waiting for their first commit.
+    async fn commit_start(&self) -> Result<()> {
+        for (group, topics) in &self.reference.habits.committed {
+            let partitions = self.run.input.partitions();
+            let own = partitions.filter(|partition| topics.contains(&partition.topic));
+            self.run.cluster.commit_start(group, own).await?;
+        }
+        Ok(())
+    }
+
     /// Makes a call that conflicts if the application has moved on.
     async fn require(&self, name: &str, body: Value) -> Result<(), Halt> {
         let answer = self.run.cluster.attempt(name, body).await?;
@@ -202,7 +231,7 @@ impl Performer<'_, '_> {
     async fn arm(&self, aim: &Aim, fault: Fault) -> Result<()> {
         let (name, mut body) = match fault {
             Fault::LoseResponse => ("disconnect_requests", json!({ "when": "after" })),
-            Fault::Refuse => ("fail_requests", json!({ "error": aim.error })),
+            Fault::Refuse => ("fail_requests", json!({ "error": "INVALID_RECORD" })),
             Fault::HoldOne => ("hold_requests", json!({ "when": aim.when })),
             Fault::HoldAll => (
                 "hold_requests",
@@ -213,6 +242,8 @@ impl Performer<'_, '_> {
         let mut topics = Vec::from_iter(aim.topics.iter().map(Some));
         topics.extend(topics.is_empty().then_some(None));
         for topic in topics {
+            let writes = topic.and_then(|topic| self.reference.habits.writes.get(topic));
+            body["skip"] = u8::from(self.spares_first_write && writes > Some(&1)).into();
             body["topic"] = json!(topic);
             self.run.cluster.call(name, body.clone()).await?;
         }
@@ -221,13 +252,16 @@ impl Performer<'_, '_> {
 
     async fn strike(&mut self, target: Target, fault: Fault) -> Result<(), Halt> {
         let aimed = aim(target, self.reference)?;
-        self.run.begin().await?;
+        // An application without input writes as soon as it has started.
+        if self.reference.has_input {
+            self.run.begin().await?;
+        }
         self.mark = self.run.log.last;
         // Some clients commit the same offsets again and again. The fault is meant for a commit of new work, so it is
         // added while a write is held.
         let follows_write = aimed.api == "OffsetCommit"
             && !self.reference.topics.is_empty()
-            && self.run.fed_parts > 0;
+            && self.run.fed.parts > 0;
         if follows_write {
             let mut write = aim(Target::Write, self.reference)?;
             // The hold of a second topic would outlast the release.
@@ -245,6 +279,9 @@ impl Performer<'_, '_> {
         }
         self.feed_until_struck(&aimed).await?;
         let struck = self.run.log.struck(self.mark, aimed.api);
+        if let (Some(request), Fault::LoseResponse | Fault::Refuse) = (struck, fault) {
+            self.run.application.output.mark_fault(request.time);
+        }
         let is_held = struck.is_some_and(|it| it.fault == Some(FaultKind::Hold) && !it.answered);
         self.run.is_holding = is_held && self.run.application.is_running();
         Ok(())
@@ -255,7 +292,7 @@ impl Performer<'_, '_> {
         let is_struck = |run: &Run<'_>| run.log.struck(mark, aim.api).is_some();
         while !is_struck(run) {
             run.feed(1).await?;
-            let is_last = run.fed_parts == PARTS;
+            let is_last = run.fed.parts == PARTS;
             let awaits_commit = is_last && aim.topics.is_empty();
             run.wait(|run| is_struck(run) || run.pace.has_missed(run.standing(), awaits_commit))
                 .await?;
@@ -264,66 +301,6 @@ impl Performer<'_, '_> {
             }
         }
         Ok(())
-    }
-
-    /// No request shows when a client hands fetched records to the application, but a fault that came too early shows
-    /// afterwards: the application has written nothing, and fetches the records again. The fault is then repeated, each
-    /// time later after that fetch.
-    async fn deliver(&mut self, fault: Step) -> Result<(), Halt> {
-        let run = &mut *self.run;
-        self.mark = run.log.last;
-        let written = run.written();
-        let has_acted = |run: &Run<'_>| run.written() > written || run.seen.is_committed;
-        let is_served = |run: &Run<'_>| run.ends.keys().any(|it| run.log.served.contains(it));
-        let has_fetched = |run: &Run<'_>| {
-            run.application.is_running() && (is_served(run) || run.standing().is_fetched)
-        };
-        run.log.served.clear();
-        run.feed(1).await?;
-        // Some clients do not fetch while their heartbeat is held.
-        run.wait_at_most(SHORT_WAIT, has_fetched).await?;
-        run.wait_at_most(HANDOVER, |_| false).await?;
-        self.interrupt(fault).await?;
-        for handover in LATER_HANDOVERS {
-            let run = &mut *self.run;
-            run.wait(|run| has_acted(run) || has_fetched(run)).await?;
-            if !is_served(run) || run.wait_at_most(handover, has_acted).await? {
-                break;
-            }
-            self.mark = run.log.last;
-            match self.interrupt(fault).await {
-                Err(Halt::NotReached(_)) => break,
-                result => result?,
-            }
-        }
-        Ok(())
-    }
-
-    /// Performs `fault` on an application that has just fetched records, and forgets where it was reading.
-    async fn interrupt(&mut self, fault: Step) -> Result<(), Halt> {
-        let run = &mut *self.run;
-        if !run.application.is_running() {
-            return Err(Halt::NotReached("the application ended before the fault"));
-        }
-        (run.is_holding, run.has_fault_after_fetch) = (true, true);
-        run.log.served.clear();
-        // Reading the same records again is no progress, and each recovery may take as long as the first.
-        run.renew_patience();
-        Box::pin(self.step(fault)).await?;
-        self.run.read_log().await?;
-        self.run.log.forget_positions();
-        Ok(())
-    }
-
-    async fn hold_heartbeat(&mut self) -> Result<(), Halt> {
-        let mut apis = self.reference.habits.apis.iter().map(String::as_str);
-        let api = apis.find(|it| it.ends_with("Heartbeat"));
-        let hold = json!({ "api": api.unwrap_or("Heartbeat") });
-        self.run.cluster.call("hold_requests", hold).await?;
-        self.run
-            .wait_at_most(CLIENT_INTERVAL, |run| run.log.holds_heartbeat())
-            .await
-            .map(drop)
     }
 
     /// Makes the call `name` for each group with members, and keeps a write held until a member has heard of it.
@@ -347,6 +324,11 @@ impl Performer<'_, '_> {
             run.wait_at_most(REACTION, |_| false).await?;
         }
         self.release().await?;
+        self.await_rejoin(exits).await
+    }
+
+    /// Waits until a group is stable again, or the application has exited more than `exits` times.
+    async fn await_rejoin(&mut self, exits: usize) -> Result<(), Halt> {
         self.run.look().await?;
         let has_rejoined = |run: &Run<'_>| {
             let mut groups = run.seen.groups.iter();
@@ -368,7 +350,7 @@ impl Performer<'_, '_> {
             run.cluster.grow(&topic.name, topic.partitions + 1).await?;
             added.push(TopicPartition::new(&*topic.name, topic.partitions));
         }
-        run.has_new_partition = true;
+        run.fed.has_new_partition = true;
         run.feed(1).await?;
         let names = Vec::from_iter(added.iter().map(ToString::to_string)).join(", ");
         run.note(format!("the drill adds {names}, with records"));

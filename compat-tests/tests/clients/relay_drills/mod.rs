@@ -3,6 +3,8 @@
 //!
 //! The drills keep the default `--timeout`: beside the other tests, an application can take over 10 s to start.
 
+mod evidence;
+
 use std::fs;
 use std::process::Command;
 
@@ -52,10 +54,15 @@ fn report(mut command: Command) -> Value {
     report
 }
 
-fn drill_with(relay: &str, options: &[&str]) -> Value {
-    let (mut command, _folder) = command(&[options, &["--json"]].concat());
+fn relay_command(relay: &str, options: &[&str]) -> (Command, TempDir) {
+    let (mut command, folder) = command(options);
     let script = client_sources("confluent-kafka").join("relays.py");
     command.arg(python()).arg(script).arg(relay);
+    (command, folder)
+}
+
+fn drill_with(relay: &str, options: &[&str]) -> Value {
+    let (command, _folder) = relay_command(relay, &[options, &["--json"]].concat());
     report(command)
 }
 
@@ -89,6 +96,15 @@ fn row<'a>(report: &'a Value, scenario: &str) -> &'a Value {
     row.unwrap_or_else(|| panic!("no {scenario} in {report:#}"))
 }
 
+#[track_caller]
+fn assert_cause(report: &Value, scenario: &str, words: &str) {
+    let cause = row(report, scenario)["failure"]["cause"].as_str();
+    assert!(
+        cause.is_some_and(|cause| cause.contains(words)),
+        "{scenario} in {report:#}"
+    );
+}
+
 #[test]
 fn a_correct_application_of_confluent_kafka_meets_every_fault_and_passes() {
     let options = "--output out --expect exactly-once --ordered --topic in:2 --topic out:2";
@@ -109,13 +125,23 @@ fn a_correct_application_of_confluent_kafka_meets_every_fault_and_passes() {
 fn an_early_commit_of_confluent_kafka_loses_records() {
     let lost = "retriable-error sigkill sigterm new-partition killed-leader";
     let expected = [(lost, "lost"), ("aborted-transaction", "fault_not_reached")];
-    drill("careless", "--expect at-least-once", &expected, 1);
+    let report = drill("careless", "--expect at-least-once", &expected, 1);
+    assert_cause(&report, "retriable-error", "never repeated");
+    assert_cause(&report, "sigkill", "committed before");
+    assert_cause(&report, "new-partition", "started at the end");
+    assert_cause(&report, "killed-leader", "acks=1");
+    // A broker has this error only for acks=all.
+    assert!(
+        !report.to_string().contains("NOT_ENOUGH_REPLICAS"),
+        "{report:#}"
+    );
 }
 
 #[test]
 fn reading_on_after_a_failed_transaction_of_confluent_kafka_loses_records() {
-    let lost = "refused-commit refused-first-commit aborted-transaction";
-    drill("no_rewind", "--expect exactly-once", &[(lost, "lost")], 1);
+    let expected = [("aborted-transaction", "lost")];
+    let report = drill("no_rewind", "--expect exactly-once", &expected, 1);
+    assert_cause(&report, "aborted-transaction", "read on");
 }
 
 #[test]
@@ -182,7 +208,12 @@ fn slow_restarts_of_confluent_kafka_do_not_add_up_to_a_time_out() {
     let options = "--expect exactly-once --scenario sigkill --check";
     let mut options = Vec::from_iter(options.split(' '));
     options.push(r#"[ "$(wc -l <"$TMPDIR/rows")" -eq 24 ]"#);
-    let report = drill_with("recovering", &options);
+    options.push("--json");
+    let (command, folder) = relay_command("recovering", &options);
+    let report = report(command);
+    // Each of the three runs starts the application once, and so does each kill.
+    let kills = fs::read(folder.path().join("starts")).unwrap().len() - 3;
+    assert_eq!(kills, 4, "{report:#}");
     assert_eq!(row(&report, "sigkill")["verdict"], "passed", "{report:#}");
 }
 
@@ -282,6 +313,7 @@ fn a_check_judges_what_confluent_kafka_stores_elsewhere() {
     assert_eq!(row(&report, "sigkill")["verdict"], "passed", "{report:#}");
     let doubled = row(&report, "sigkill-before-commit");
     assert_eq!(doubled["verdict"], "check_failed", "{report:#}");
+    assert_cause(&report, "sigkill-before-commit", "fetched records again");
     assert_eq!(doubled["failure"]["check_output"], json!(["rows: 30"]));
 }
 

@@ -22,6 +22,8 @@ fn auto_commit_of_confluent_kafka_loses_the_record_in_hand() {
     let report = kill_sink("auto_committing", 20);
     assert_eq!(report["exit_code"], 1, "{report:#}");
     assert_cause(&report, "sigkill", "before their records were stored");
+    let findings = row(&report, "sigkill")["failure"]["doctor"].to_string();
+    assert!(!findings.contains("timed out"), "{findings}");
 }
 
 #[test]

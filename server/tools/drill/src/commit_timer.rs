@@ -16,7 +16,7 @@ const DELIVERY: i64 = 10;
 /// A record that is committed this soon after its arrival counts as being in hand.
 const FRESH: i64 = 30;
 /// How long before a commit the input begins to flow. It varies, so that the commits do not all fall between two records.
-const LEADS: [i64; 5] = [25, 65, 20, 115, 40];
+const LEADS: [i64; 5] = [30, 65, 25, 115, 40];
 const PORTIONS_PER_FLOW: i64 = 5;
 pub(crate) const LEAST_SPACING: i64 = 15;
 

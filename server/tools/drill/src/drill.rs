@@ -165,6 +165,13 @@ async fn try_scenario(
         let steps = steps.iter().filter(|step| **step != Step::WarmUp);
         row = attempt(steps.copied().collect()).await?.0;
     }
+    if row.verdict == Verdict::FaultNotReached
+        && Some(steps) == after_fetch
+        && is_reachable(&scenario.steps)
+    {
+        // A client with one connection to the broker fetches nothing while its heartbeat is held.
+        row = attempt(scenario.steps.to_vec()).await?.0;
+    }
     // A time-out in one run must not hide the evidence from the other.
     if let Some(second) = second.filter(|_| !row.verdict.is_broken()) {
         let (second, _) = second?;
@@ -186,6 +193,7 @@ async fn attempt(
     steps: Vec<Step>,
 ) -> Result<(Row, bool)> {
     let mut run = Run::new(arguments, input, reference.pace).await?;
+    run.pace.has_had_grace = arguments.output.is_empty() && reference.has_check_failed.get();
     if reference.has_strict_check {
         run.run_check().await?;
         ensure!(!run.is_checked(), LEFT_OVER);
@@ -223,6 +231,9 @@ async fn attempt(
         // The doctor and the application's output tell most while it still runs.
         explained.explain(scenario, &mut run, mark, found).await;
         (verdict, found) = judge.finally(&mut run).await?;
+    }
+    if verdict == Verdict::CheckFailed {
+        reference.has_check_failed.set(true);
     }
     let reason = match verdict {
         Verdict::Passed if doubt.is_some() => {

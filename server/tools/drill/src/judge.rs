@@ -56,6 +56,7 @@ impl Judge<'_> {
                 .after_restart_without_input(run, has_finished, stopped)
                 .await;
         }
+        run.pace.has_had_grace = run.arguments.output.is_empty();
         restart(run).await?;
         // Reading everything again mends nothing: in production, nobody would know that a restart is due.
         let counts = if is_lost {

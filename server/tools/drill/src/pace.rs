@@ -106,6 +106,9 @@ pub(crate) struct Pace {
     /// Whether the application has no output topic, and seconds between its commits. Its runs are usually made one at a
     /// time, so they wait for a commit only where the fault or the verdict needs one.
     pub(crate) commits_rarely: bool,
+    /// Whether the application has no output topic, and its result has already stayed wrong for a whole
+    /// [`grace`](Self::grace). Further waits then go by the time that it takes to store the input.
+    pub(crate) has_had_grace: bool,
 }
 
 impl Pace {
@@ -179,6 +182,11 @@ impl Pace {
 
     /// How long records may still come after the application has committed their input.
     pub(crate) fn grace(&self) -> Duration {
+        if self.has_had_grace {
+            return (3 * SECOND)
+                .max(self.timeout / 20)
+                .max(2 * self.timing.storing);
+        }
         let least = if self.timing.has_late_output { 15 } else { 3 } * SECOND;
         least.max(self.timeout / 20) + 3 * (self.timing.startup + self.timing.output_gap)
     }
@@ -238,6 +246,7 @@ mod tests {
             },
             may_commit: true,
             commits_rarely: false,
+            has_had_grace: false,
         }
     }
 
@@ -264,6 +273,17 @@ mod tests {
     fn an_outbox_may_claim_a_row_for_half_of_the_timeout() {
         let is_over = |seconds| pace(0).is_writing_over(seconds * SECOND, AtLeastOnce, false);
         assert!(!is_over(32_u32) && is_over(33));
+    }
+
+    #[test]
+    fn a_later_wait_for_a_result_is_shorter_but_grows_with_the_application() {
+        for (slowness, first, later) in [(0, 15, 3), (10, 75, 20)] {
+            let mut pace = pace(slowness);
+            pace.timing.has_late_output = true;
+            assert_eq!(pace.grace().as_secs(), first);
+            pace.has_had_grace = true;
+            assert_eq!(pace.grace().as_secs(), later);
+        }
     }
 
     #[test]

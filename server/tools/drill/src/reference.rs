@@ -3,6 +3,7 @@
 //! The first run gets the input at once, and the second in two parts, so that output that depends on batching differs.
 //! The second starts while the first application still runs, which shows whether scenarios can run side by side.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -11,7 +12,7 @@ use crate::arguments::DrillArguments;
 use crate::commit_timer::CommitTimer;
 use crate::identity::{Field, stable_and_changing};
 use crate::input::{Input, PARTS, Record};
-use crate::pace::{Pace, Timing, Yield};
+use crate::pace::{CLIENT_INTERVAL, Pace, Timing, Yield};
 use crate::report::Row;
 use crate::requests::Habits;
 use crate::run::{Halt, MISSED, Run};
@@ -36,6 +37,8 @@ pub(crate) struct Reference {
     pub(crate) can_run_side_by_side: bool,
     /// Whether `--check` fails before the application has run. Only then can it show state that is left over.
     pub(crate) has_strict_check: bool,
+    /// Whether `--check` has failed in a scenario.
+    pub(crate) has_check_failed: Cell<bool>,
     pub(crate) notes: Vec<String>,
 }
 
@@ -58,11 +61,12 @@ async fn play_in_parts(run: &mut Run<'_>, is_one_to_one: bool) -> Result<(), Hal
     let has_all = |run: &Run<'_>| is_one_to_one && run.seen.records().count() >= fed;
     run.wait(|run| has_all(run) || run.pace.is_ready(run.standing()))
         .await?;
-    play(run).await
+    play(run, false).await
 }
 
-/// Feeds the input, and waits for all output.
-async fn play(run: &mut Run<'_>) -> Result<(), Halt> {
+/// Feeds the input, and waits for all output. With `trusts_check`, a check that soon passes is enough, and no commit
+/// is awaited.
+async fn play(run: &mut Run<'_>, trusts_check: bool) -> Result<(), Halt> {
     run.feed(PARTS).await?;
     loop {
         run.check_if_due().await?;
@@ -75,7 +79,15 @@ async fn play(run: &mut Run<'_>) -> Result<(), Halt> {
         } else {
             Yield::Plenty
         };
-        let now = run.standing();
+        let (now, timing) = (run.standing(), run.pace.timing);
+        if trusts_check && run.is_checked() && timing.storing < CLIENT_INTERVAL {
+            return Ok(());
+        }
+        if run.input.is_empty() && timing.duration > timing.startup + run.pace.timeout {
+            let reason =
+                "the application keeps writing; give it a fixed set of records, or raise --timeout";
+            return Err(Halt::Failed(anyhow::Error::msg(reason)));
+        }
         if run.has_finished() || run.pace.is_reference_over(now, result) {
             let has_read = now.is_committed || now.is_fetched;
             return has_read
@@ -161,11 +173,12 @@ impl Reference {
             timing: Timing::default(),
             may_commit: !input.is_empty(),
             commits_rarely: false,
+            has_had_grace: false,
         };
         let mut run = Run::new(arguments, input, pace).await?;
         run.run_check().await?;
         let has_strict_check = !run.is_checked();
-        if let Err(halt) = play(&mut run).await {
+        if let Err(halt) = play(&mut run, has_strict_check && arguments.output.is_empty()).await {
             return Ok(Err(halted(&mut run, halt).await));
         }
         pace = run.pace;
@@ -246,6 +259,7 @@ impl Reference {
             has_timely_commit,
             can_run_side_by_side,
             has_strict_check,
+            has_check_failed: Cell::new(false),
             notes: Vec::new(),
         };
         if arguments.ordered {

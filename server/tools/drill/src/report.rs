@@ -127,7 +127,18 @@ impl Row {
         let (doctor, doctor_error) = match run.cluster.tool(&["doctor"]).await {
             Ok(lines) => {
                 let findings = lines.iter().filter_map(|it| it["findings"].as_array());
-                (findings.flatten().cloned().collect(), None)
+                // The drill itself expires the sessions of a process that has ended.
+                let is_ours = |finding: &Value| {
+                    finding["cause"] == "session_timeout" && !run.application.exits.is_empty()
+                };
+                (
+                    findings
+                        .flatten()
+                        .filter(|finding| !is_ours(finding))
+                        .cloned()
+                        .collect(),
+                    None,
+                )
             }
             Err(error) => (Vec::new(), Some(format!("{error:#}"))),
         };

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::{Performer, SHORT_WAIT};
+use crate::input::PARTS;
 use crate::pace::CLIENT_INTERVAL;
 use crate::run::{Halt, Run};
 use crate::scenario::Step;
@@ -38,8 +39,9 @@ impl Performer<'_, '_> {
         self.interrupt(fault).await?;
         for handover in LATER_HANDOVERS {
             let run = &mut *self.run;
+            let time_for_part = run.pace.timing.storing / PARTS as u32;
             // A rare commit does not show when the application has acted, but the runs without faults do.
-            if has_met_work && run.pace.commits_rarely && 2 * handover > run.pace.timing.storing {
+            if has_met_work && run.pace.commits_rarely && 2 * handover > time_for_part {
                 break;
             }
             run.wait(|run| has_acted(run) || has_fetched(run)).await?;

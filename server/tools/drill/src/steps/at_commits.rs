@@ -35,7 +35,7 @@ const IDLE: &str = "no commit arrived with work in hand; give --input more recor
 struct Rounds {
     timer: CommitTimer,
     portions: RefCell<Vec<Portion>>,
-    /// The shortest time that a write has taken, in ms.
+    /// The time that the latest writes have taken, in ms.
     latency: Cell<Option<i64>>,
     /// The number of rounds whose commit had new offsets.
     count: usize,
@@ -49,6 +49,11 @@ struct Rounds {
 }
 
 impl Rounds {
+    /// Rounds that take seconds each are not repeated for the sake of one kill.
+    fn wanted_kills(&self) -> usize {
+        KILLS - usize::from(self.timer.is_slow() && self.count >= KILLS)
+    }
+
     /// The latest commit of this round.
     fn commit(&self, log: &Log) -> Option<Commit> {
         log.commits[self.commits..].last().copied()
@@ -76,7 +81,7 @@ impl Performer<'_, '_> {
             killed_at: Cell::new(None),
         };
         let mut prompt_kills = 0;
-        while prompt_kills < KILLS && self.has_next_round(&rounds) {
+        while prompt_kills < rounds.wanted_kills() && self.has_next_round(&rounds) {
             // An application that waits for the response stays where it was when it committed.
             self.arm(&aimed, Fault::HoldAll).await?;
             let Some(commit) = self.await_commit(&mut rounds).await? else {
@@ -196,8 +201,8 @@ impl Performer<'_, '_> {
                 if let Some(portion) = rounds.portions.borrow_mut().last_mut() {
                     (portion.end, portion.time) = (fed.count() as i64, Some(now));
                 }
-                let shortest = rounds.latency.get().unwrap_or(i64::MAX);
-                rounds.latency.set(Some(shortest.min(now - began)));
+                let usual = rounds.latency.get().unwrap_or(now - began);
+                rounds.latency.set(Some(usual.midpoint(now - began)));
             }
             deadline.set(wall_ms() + MARGIN_MS);
             anyhow::Ok(())

@@ -319,7 +319,15 @@ impl Performer<'_, '_> {
         run.note(format!("the drill {what}"));
         let (last, exits) = (run.log.last, run.application.exits.len());
         if !run.log.holds_heartbeat() {
-            run.wait_at_most(CLIENT_INTERVAL, |run| run.log.last_heartbeat > last)
+            // Behind a held commit, the heartbeat waits unseen on the same connection.
+            let is_unseen =
+                self.reference.topics.is_empty() && run.log.habits.apis.contains("JoinGroup");
+            let limit = if is_unseen {
+                SHORT_WAIT
+            } else {
+                CLIENT_INTERVAL
+            };
+            run.wait_at_most(limit, |run| run.log.last_heartbeat > last)
                 .await?;
             run.wait_at_most(REACTION, |_| false).await?;
         }

@@ -86,6 +86,14 @@ def careless() -> None:
         send(producer, batch)
 
 
+def unretried() -> None:
+    """Has acks=all, but neither retries nor checks a write."""
+    producer, consumer = Producer({**SERVERS, "retries": 0}), subscribed()
+    while True:
+        send(producer, take(consumer))
+        consumer.commit(asynchronous=False)
+
+
 def pipelining() -> None:
     """Has several writes in flight, without idempotence."""
     producer, consumer = Producer(SERVERS), subscribed()

@@ -123,18 +123,21 @@ fn a_correct_application_of_confluent_kafka_meets_every_fault_and_passes() {
 
 #[test]
 fn an_early_commit_of_confluent_kafka_loses_records() {
-    let lost = "retriable-error sigkill sigterm new-partition killed-leader";
+    let lost = "sigkill sigterm new-partition killed-leader";
     let expected = [(lost, "lost"), ("aborted-transaction", "fault_not_reached")];
     let report = drill("careless", "--expect at-least-once", &expected, 1);
-    assert_cause(&report, "retriable-error", "never repeated");
     assert_cause(&report, "sigkill", "committed before");
     assert_cause(&report, "new-partition", "started at the end");
     assert_cause(&report, "killed-leader", "acks=1");
-    // A broker has this error only for acks=all.
-    assert!(
-        !report.to_string().contains("NOT_ENOUGH_REPLICAS"),
-        "{report:#}"
-    );
+}
+
+#[test]
+fn confluent_kafka_without_retries_meets_only_errors_that_fit_its_acks() {
+    let options = "--expect at-least-once";
+    let report = drill("unretried", options, &[("retriable-error", "lost")], 1);
+    assert_cause(&report, "retriable-error", "never repeated");
+    // With acks=1 the error is NOT_LEADER_OR_FOLLOWER, which librdkafka retries even with retries=0.
+    drill("careless", options, &[("retriable-error", "passed")], 0);
 }
 
 #[test]

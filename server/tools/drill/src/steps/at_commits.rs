@@ -31,6 +31,7 @@ const MARGIN_MS: i64 = 200;
 const EXECUTION_POLLS: usize = 500;
 
 const IDLE: &str = "no commit arrived with work in hand; give --input more records";
+const LATE: &str = "each kill came too long after its commit, as on a busy machine";
 
 struct Rounds {
     timer: CommitTimer,
@@ -99,12 +100,20 @@ impl Performer<'_, '_> {
                 let time = rounds.killed_at.take().unwrap_or_else(wall_ms);
                 self.kill_after(commit, time).await?;
                 prompt_kills += usize::from(time - commit.time <= PROMPT_MS);
-                self.doubt.take_if(|_| is_target);
+                if is_target && self.doubt.is_some() {
+                    self.doubt = (time - commit.time > self.time_in_hand()).then_some(LATE);
+                }
             }
             (rounds.commits, rounds.covered) = (self.run.log.commits.len(), self.run.log.covered());
             self.release().await?;
         }
         Ok(())
+    }
+
+    /// For how many ms after a commit the application may still have the same record in hand.
+    fn time_in_hand(&self) -> i64 {
+        let storing = self.reference.pace.timing.storing.as_millis() as i64;
+        (storing / self.run.input.count() as i64).max(2 * PROMPT_MS)
     }
 
     fn has_next_round(&self, rounds: &Rounds) -> bool {

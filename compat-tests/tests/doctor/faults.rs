@@ -34,6 +34,8 @@ const FAULTS: &[Fault] = &[
     (3, "cut_link", r#"{"broker": 2, "peer": "brokers"}"#, &["too_few_replicas", "orders"], "heal_links"),
     (1, "cut_link", r#"{"broker": 2, "peer": "controller"}"#, &["no_leader", "out of reach of broker 2"], "heal_links"),
     (2, "delay_link", r#"{"broker": 2, "peer": 3, "ms": 20000}"#, &["too_few_replicas", "broker 3"], "heal_links"),
+    (3, "fail_requests", r#"{"api": "Produce", "error": 56, "count": 9999}"#, &["KAFKA_STORAGE_ERROR", "injects"], "clear_request_faults"),
+    (3, "disconnect_requests", r#"{"api": "Produce", "count": 9999}"#, &["NETWORK_EXCEPTION", "injects"], "clear_request_faults"),
     (3, "hold_requests", r#"{"api": "Fetch", "count": 9999}"#, &["stuck_at_offset", "orders"], "clear_request_faults"),
 ];
 

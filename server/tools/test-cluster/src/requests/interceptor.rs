@@ -137,13 +137,17 @@ impl Interceptor {
         let apply = move |ctx: &mut RequestContext, fate: Fate| match fate {
             Fate::Release => this.broker.handle(ctx, frame),
             Fate::Fail(code) => {
+                report(ctx, code);
                 let target = Target::of(&rule.requests, &this.broker.image());
                 match request.fail(target.as_ref(), code) {
                     Some(failure) => this.carry_out(ctx, &request, failure),
                     None => DISCONNECT.into(),
                 }
             }
-            Fate::Drop => DISCONNECT.into(),
+            Fate::Drop => {
+                report(ctx, ResponseError::NetworkException.code());
+                DISCONNECT.into()
+            }
         };
         match step {
             Step::Decided(fate) => apply(ctx, fate),
@@ -361,6 +365,17 @@ impl RequestHandler for Interceptor {
 
     fn weight(&self, frame: &[u8], limit: usize) -> usize {
         self.broker.weight(frame, limit)
+    }
+}
+
+/// Lets the doctor see an injected error that clients retry in silence. It names the error only if it lasts.
+fn report(ctx: &RequestContext, code: i16) {
+    if let Some(error) = ResponseError::try_from_code(code).filter(|error| error.is_retriable()) {
+        ctx.refuse(
+            error,
+            Default::default(),
+            "the test cluster injects this fault",
+        );
     }
 }
 

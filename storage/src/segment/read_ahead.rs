@@ -28,16 +28,15 @@ const SCAN_BYTES: usize = 16 << 20;
 const EXTRA_BYTES: usize = SENDFILE_MARGIN_BYTES;
 /// A consumer that takes more at a time gets no further read-ahead than one that takes this much.
 const MAX_STEP_BYTES: usize = 2 << 20;
-/// The furthest that is read ahead, before the [`EXTRA_BYTES`].
-const MAX_AHEAD_BYTES: usize = 8 << 20;
+/// How many fetches the read-ahead stays in front of a consumer. Each fetch tops it up by its own size, because other
+/// reads would wait behind larger steps.
+const FETCHES_AHEAD: usize = 2;
 
-/// Plans the read-ahead for a consumer that was just given the byte range `read` of a segment. Returns two positions:
-/// up to the first the segment should be cached, and if it is not, it is loaded up to the second. `None` if the
-/// consumer takes too little at a time to outrun the [`EXTRA_BYTES`] that a read from disk loads anyway.
-fn plan_read_ahead(read: Range<usize>) -> Option<(usize, usize)> {
+/// The position up to which a segment should be cached for a consumer that was just given its byte range `read`. `None`
+/// if the consumer takes too little at a time to outrun the [`EXTRA_BYTES`] that a read from disk loads anyway.
+fn plan_read_ahead(read: Range<usize>) -> Option<usize> {
     let step = read.len().min(MAX_STEP_BYTES);
-    let after = |fetches| read.end + MAX_AHEAD_BYTES.min(fetches * step);
-    (step >= MIN_SENDFILE_BYTES).then(|| (after(2), after(8)))
+    (step >= MIN_SENDFILE_BYTES).then_some(read.end + FETCHES_AHEAD * step)
 }
 
 /// The right to read ahead in a segment, which one job has at a time. Dropping it allows the next job.
@@ -96,9 +95,8 @@ impl Segment {
         self: &Arc<Self>,
         read: Range<usize>,
     ) -> Option<impl FnOnce() + Send + use<>> {
-        let (needed, until) = plan_read_ahead(read.clone())?;
-        if self.has_page(needed + EXTRA_BYTES)
-            || self.is_reading_ahead.swap(true, Ordering::Relaxed)
+        let until = plan_read_ahead(read.clone())?;
+        if self.has_page(until + EXTRA_BYTES) || self.is_reading_ahead.swap(true, Ordering::Relaxed)
         {
             return None;
         }
@@ -182,7 +180,7 @@ mod tests {
     fn read_ahead_grows_with_a_consumer_s_fetches_up_to_a_limit() {
         const MIB: usize = 1 << 20;
         assert_eq!(plan_read_ahead(MIB..MIB + 1000), None);
-        assert_eq!(plan_read_ahead(MIB..2 * MIB), Some((4 * MIB, 10 * MIB)));
-        assert_eq!(plan_read_ahead(0..50 * MIB), Some((54 * MIB, 58 * MIB)));
+        assert_eq!(plan_read_ahead(MIB..2 * MIB), Some(4 * MIB));
+        assert_eq!(plan_read_ahead(0..50 * MIB), Some(54 * MIB));
     }
 }

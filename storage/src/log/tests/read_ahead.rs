@@ -28,7 +28,7 @@ fn after_a_read_ahead_the_next_fetches_do_not_wait_for_the_disk() {
         assert!(log.next_read_ahead(&first).is_none(), "one job at a time");
         job();
     }
-    for offset in (4..=32).step_by(4) {
+    for offset in [4, 8] {
         let read = log.read_if_resident(offset, FETCH_BYTES, BATCHES, true);
         let read = read.expect("read").expect("in the page cache");
         assert_eq!(read.records.len(), 4 * quarter.len());

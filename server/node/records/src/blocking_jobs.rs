@@ -1,7 +1,7 @@
 //! Runs work whose cost a client controls, such as decompression, off the network threads and on a bounded number of
 //! blocking threads.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use highwater_host::task;
 use tokio::runtime::Handle;
@@ -15,6 +15,12 @@ const MEMORY_PER_JOB: usize = 128 * 1024 * 1024;
 /// fetches from disk.
 const MAX_INFLATING: usize = 12;
 const MAX_LOOKUPS: usize = 8;
+const MAX_READING_AHEAD: usize = 4;
+
+/// The number of the current runtime's workers. A broker has one for each core.
+fn workers() -> usize {
+    Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers())
+}
 
 /// A queue that runs a bounded number of blocking jobs at a time, first come first served.
 #[derive(Debug)]
@@ -25,8 +31,7 @@ impl BlockingJobs {
     /// process's `memory_bytes` are scarce.
     #[must_use]
     pub fn for_inflating(memory_bytes: usize) -> Self {
-        let workers = Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers());
-        let jobs = workers.min(memory_bytes / MEMORY_PER_JOB);
+        let jobs = workers().min(memory_bytes / MEMORY_PER_JOB);
         BlockingJobs(Arc::new(Semaphore::new(jobs.clamp(1, MAX_INFLATING))))
     }
 
@@ -60,8 +65,10 @@ impl BlockingJobs {
 /// Runs `jobs`, which load records that a consumer will soon ask for, on a blocking thread without waiting for them.
 /// They are dropped if too many such threads run already.
 pub(crate) fn read_ahead(jobs: Vec<impl FnOnce() + Send + 'static>) {
-    /// Read-ahead is a guess, so it leaves most blocking threads to the reads that a client is waiting for.
-    static TURNS: Semaphore = Semaphore::const_new(4);
+    /// Read-ahead is a guess, so it leaves most blocking threads and half of the cores to the reads that a client is
+    /// waiting for.
+    static TURNS: LazyLock<Semaphore> =
+        LazyLock::new(|| Semaphore::new((workers() / 2).clamp(1, MAX_READING_AHEAD)));
     if !jobs.is_empty()
         && let Ok(turn) = TURNS.try_acquire()
     {

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 use std::mem::discriminant;
 
+use kafka_protocol::ResponseError;
+
 use crate::event::{About, Client, Event, KEPT_MS, LASTING_MS, RECENT_MS, What};
 use crate::text::clip;
 
@@ -106,10 +108,16 @@ impl Recent {
                 return;
             }
         }
-        self.streaks
-            .entry(key)
-            .or_default()
-            .add(detail, connection_id, STREAK_PAUSE_MS, now_ms);
+        // This error names no topic, so on another connection it may be about another, as when each test deletes its own.
+        let unknown_id = ResponseError::UnknownTopicId.code();
+        let is_of_connection =
+            matches!(key.2, What::KeepsFailing { code, .. } if code == unknown_id);
+        let seen = self.streaks.entry(key).or_default();
+        let goes_on = seen.count > 0 && !seen.has_paused(STREAK_PAUSE_MS, now_ms);
+        if is_of_connection && goes_on && seen.connection_id != connection_id {
+            return;
+        }
+        seen.add(detail, connection_id, STREAK_PAUSE_MS, now_ms);
     }
 
     /// `is_open` says whether the connection with an id is open.

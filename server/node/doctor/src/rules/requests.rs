@@ -67,6 +67,27 @@ fn is_answer(error: Error) -> bool {
     )
 }
 
+/// Whether the client only learns that something does not exist. It may wait for that, or clean up, as often as it likes.
+fn is_probe(api: ApiKey, error: Error) -> bool {
+    use ApiKey::*;
+    matches!(
+        api,
+        DescribeConfigs
+            | DescribeTopicPartitions
+            | DescribeProducers
+            | DescribeTransactions
+            | DescribeUserScramCredentials
+            | DeleteTopics
+            | OffsetDelete
+    ) && matches!(
+        error,
+        Error::UnknownTopicOrPartition
+            | Error::UnknownTopicId
+            | Error::ResourceNotFound
+            | Error::TransactionalIdNotFound
+    )
+}
+
 /// `None` if it is not worth telling.
 fn severity(
     evidence: &Evidence<'_>,
@@ -89,7 +110,7 @@ fn severity(
     {
         return None;
     }
-    if is_answer(error) {
+    if is_answer(error) && !matches!(api, Some(OffsetCommit | TxnOffsetCommit)) {
         // A topic that was created automatically lacks the partitions and settings of the request.
         let mut events = evidence.events.iter();
         return events
@@ -108,9 +129,14 @@ fn severity(
     if is_of_rebalance && commit_age_ms.is_some_and(|age_ms| age_ms < SETTLE_MS) {
         return None;
     }
+    let if_lasting = if api.is_some_and(|api| is_probe(api, error)) {
+        Severity::Fact
+    } else {
+        Severity::Problem
+    };
     if let Some(streak) = twin(What::KeepsFailing { api_key, code }) {
         return (streak == event && !outages::explain(evidence.reports, event, error))
-            .then_some(Severity::Problem);
+            .then_some(if_lasting);
     }
     // A person who mistypes a command has seen the error, and clients recover from many others by themselves.
     Some(match api {
@@ -123,7 +149,7 @@ fn severity(
         Some(Produce | OffsetCommit | TxnOffsetCommit | EndTxn | ShareFetch | ShareAcknowledge) => {
             Severity::Fact
         }
-        _ if event.is_lasting() => Severity::Problem,
+        _ if event.is_lasting() => if_lasting,
         Some(api) if is_change(api) && event.count > 1 => Severity::Note,
         _ => Severity::Fact,
     })

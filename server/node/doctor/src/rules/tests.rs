@@ -1,5 +1,7 @@
 //! The edges of the rules: what is healthy, what passes, and what stays hidden. `compat-tests` provokes each cause.
 
+mod lasting;
+
 use highwater_diagnosis::*;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
@@ -470,37 +472,4 @@ fn one_request_for_a_missing_topic_counts_only_if_its_consumer_never_joins() {
         ..Default::default()
     });
     assert_eq!(broker.causes(20), []);
-}
-
-#[test]
-fn any_error_is_a_problem_while_it_lasts_and_a_flood_does_not_hide_it() {
-    let failing = What::KeepsFailing {
-        api_key: ApiKey::Fetch as i16,
-        code: ResponseError::KafkaStorageError.code(),
-    };
-    for what in [
-        failing.clone(),
-        refused(ApiKey::EndTxn, ResponseError::InvalidTxnState),
-    ] {
-        for (interval, last, findings) in [(1, 29, 0), (1, 30, 1), (10, 30, 1), (20, 200, 0)] {
-            let mut broker = Broker::default();
-            for second in (0..=last).step_by(interval) {
-                broker.sees(second, "shop", &About::topic("orders"), &what);
-                for number in (0..300).filter(|_| second == 10) {
-                    broker.sees(
-                        second,
-                        &format!("{second}-{number}"),
-                        &About::default(),
-                        &failing,
-                    );
-                }
-            }
-            assert_eq!(
-                broker.causes(last),
-                vec![Cause::RefusedRequest; findings],
-                "{what:?} {interval} {last}"
-            );
-            assert_eq!(broker.causes(last + 13), []);
-        }
-    }
 }

@@ -5,6 +5,7 @@ use kafka_protocol::messages::ApiKey;
 
 use super::evidence::{Evidence, Occurred};
 use crate::cluster::may_be_same;
+use crate::times::SETTLE_MS;
 use crate::{Cause, Finding, Severity, Symptom};
 use highwater_diagnosis::TopicProblem;
 use highwater_diagnosis::text::{is_slip, quoted, shell_word};
@@ -59,6 +60,11 @@ pub(super) fn unknown_topic(evidence: &Evidence<'_>, event: &Event) -> Option<Fi
             .any(|it| it.uncreatable.contains_key(topic))
     {
         // Another finding says more.
+        return None;
+    }
+    // A test may delete its topic just before it closes its clients.
+    let is_write = |other: &Event| other.what == What::Wrote && other.about == event.about;
+    if !event.is_connected && event.span_ms() < SETTLE_MS && evidence.events.iter().any(is_write) {
         return None;
     }
     let is_illegal = error == InvalidTopicException;

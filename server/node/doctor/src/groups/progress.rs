@@ -119,7 +119,8 @@ fn one_short(cluster: &Cluster<'_>, lag: &Lag<'_>) -> Option<Finding> {
     let severity = match last.closed_age_ms {
         closed_age_ms if is_repeated => Severity::Note.until(closed_age_ms.unwrap_or(0)),
         None if stood_ms < SETTLE_MS => return None,
-        None if stood_ms >= lag.patience_ms() => Severity::Note,
+        // A member that commits batches may hold one record for the next.
+        None if stood_ms >= lag.patience_ms() && commit.step <= 1 => Severity::Note,
         _ => Severity::Fact,
     };
     let finding = GroupCause::CommitsOneShort.finding(

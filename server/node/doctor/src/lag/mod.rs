@@ -292,7 +292,8 @@ impl<'a> Lag<'a> {
         let is_batch_full = self
             .commit
             .is_some_and(|commit| self.waiting() > commit.step.max(1));
-        let is_overdue = is_batch_full && (self.rhythm_ms().is_some() || is_poll_due);
+        let has_rhythm = self.rhythm_ms().is_some() && !self.began_with_burst(stalled_ms);
+        let is_overdue = is_batch_full && (has_rhythm || is_poll_due);
         if stopped_ms < patience_ms {
             // Aborted records need no commit.
             let may_be_aborted =
@@ -306,6 +307,17 @@ impl<'a> Lag<'a> {
         let polls =
             member.is_classic && self.commit.is_some_and(|commit| commit.age_ms < SETTLE_MS);
         (!has_records || polls || is_overdue || is_poll_due).then_some(Stall::DoesNotFetch)
+    }
+
+    /// Whether records came much faster around the start of the stall than before and since. One poll may have taken
+    /// them all, and the earlier rhythm does not tell how long that takes.
+    fn began_with_burst(&self, stalled_ms: u64) -> bool {
+        let before = self.commits.rise(stalled_ms, stalled_ms);
+        let around = self.ends.rise(stalled_ms / 2, stalled_ms);
+        let since = 2.0 * self.ends.rise(0, stalled_ms / 2);
+        self.commits
+            .reaches_back(stalled_ms.saturating_add(SETTLE_MS))
+            && around > 2.0 * before.max(since)
     }
 
     fn lasting_repetition(&self) -> Option<Repetition> {

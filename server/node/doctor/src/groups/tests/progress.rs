@@ -93,6 +93,33 @@ fn no_healthy_rhythm_gets_a_finding_at_any_time() {
 }
 
 #[test]
+fn a_burst_may_take_until_the_next_poll_is_due() {
+    let at = |now| {
+        sampled(
+            now,
+            |second| second + 400 * i64::from(second > 100),
+            |second| second.min(100),
+        )
+    };
+    for now in [135, 160, 200] {
+        at(now).assert_tells(&[]);
+    }
+    at(420).assert_tells(&[(StuckAtOffset, Note)]);
+}
+
+#[test]
+fn a_record_that_is_left_for_the_next_batch_is_no_finding() {
+    for (step, is_finding) in [(1, true), (10, false)] {
+        let mut world = sampled(90, |_| 21, |_| 20);
+        world.details.commits[0].step = step;
+        world.cursors[0].delivered = vec![(21, 90_000)];
+        let said = text(world.report());
+        assert!(said.contains("the lag stays at 1"), "{said}");
+        assert_eq!(said.contains("Note"), is_finding, "{said}");
+    }
+}
+
+#[test]
 fn a_slow_member_falls_behind_until_it_gains() {
     let at = |now| {
         sampled(

@@ -137,7 +137,16 @@ impl ShortCommand for DoctorArguments {
             group: self.group,
             topic: self.topic,
         };
-        let (survey, connections) = ask::survey(bootstrap()?, &scope).await;
+        let (mut survey, mut connections) = ask::survey(bootstrap()?, &scope).await;
+        let is_undecided = survey
+            .reports
+            .iter()
+            .flat_map(|report| &report.outages)
+            .any(quorum::may_be_failover);
+        if is_undecided {
+            Box::pin(quorum::await_failover(&connections)).await;
+            (survey, connections) = ask::survey(bootstrap()?, &scope).await;
+        }
         let knows_quorum = survey.reports.iter().any(|report| report.outages.is_some());
         let mut diagnosis = Diagnosis::of(survey, &scope);
         if knows_quorum

@@ -19,6 +19,28 @@ use tokio::time::sleep;
 /// Enough for an election between continents.
 const PATIENCE: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
+/// Brokers miss a controller just when the voters begin to elect another, so a shorter silence may be a failover.
+const FAILOVER: Duration = Duration::from_secs(6);
+
+pub(super) fn may_be_failover(outages: &Outages) -> bool {
+    outages.lacks_controller
+        && outages
+            .silence_ms
+            .is_some_and(|ms| Duration::from_millis(ms) < FAILOVER)
+}
+
+/// Waits until each broker has a controller again, or has lacked one for too long.
+pub(super) async fn await_failover(brokers: &[Direct]) {
+    async fn settled(broker: &Direct) {
+        while outages(broker).await.as_ref().is_some_and(may_be_failover) {
+            sleep(PAUSE).await;
+        }
+    }
+    tokio::select! {
+        _ = join_all(brokers.iter().map(settled)) => {}
+        () = sleep(FAILOVER) => {}
+    }
+}
 
 /// Waits for a sign of life, or until the brokers report the loss. DescribeQuorum takes Describe on the cluster, so a
 /// caller who `is_restricted` has to do with a broker hearing from the active controller.
@@ -30,7 +52,7 @@ pub(super) async fn is_alive(brokers: &[Direct], is_restricted: bool) -> bool {
     }
 }
 
-/// Returns `false` once all brokers lack a controller, and `true` once one hears from it, if that `is_enough`.
+/// Returns `false` once all brokers have lost the controller, and `true` once one hears from it, if that `is_enough`.
 async fn watch(brokers: &[Direct], is_enough: bool) -> bool {
     let began = clock::now();
     loop {
@@ -42,7 +64,8 @@ async fn watch(brokers: &[Direct], is_enough: bool) -> bool {
                 .into_iter()
                 .flatten(),
         );
-        if !answers.is_empty() && answers.iter().all(|answer| answer.lacks_controller) {
+        let is_lost = |answer: &Outages| answer.lacks_controller && !may_be_failover(answer);
+        if !answers.is_empty() && answers.iter().all(is_lost) {
             return false;
         }
         let has_heard = |answer: &Outages| {
@@ -69,12 +92,14 @@ async fn majority_answers(brokers: &[Direct]) {
     let brokers = Vec::from_iter(brokers.iter().map(Direct::another));
     let mut first = None;
     for broker in brokers.iter().cycle() {
-        if let Some(heard) = heard(broker).await {
+        // Each further broker costs a handshake and a login, which take seconds at a distance.
+        while let Some(heard) = heard(broker).await {
             // Another leader has another clock, but has had a majority since.
             let (epoch, began_ms) = *first.get_or_insert((heard.epoch, heard.now_ms));
             if heard.epoch > epoch || heard.majority_ms >= began_ms {
                 return;
             }
+            sleep(PAUSE).await;
         }
         sleep(PAUSE).await;
     }
@@ -108,4 +133,26 @@ async fn heard(broker: &Direct) -> Option<Heard> {
         now_ms: *times.first()?,
         majority_ms: times[times.len() / 2],
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_short_silence_may_be_a_failover() {
+        for (lacks_controller, silence_ms, expected) in [
+            (false, Some(400), false),
+            (true, Some(2500), true),
+            (true, Some(6000), false),
+            (true, None, false),
+        ] {
+            let outages = Outages {
+                lacks_controller,
+                silence_ms,
+                ..Outages::default()
+            };
+            assert_eq!(may_be_failover(&outages), expected, "{silence_ms:?}");
+        }
+    }
 }

@@ -352,7 +352,7 @@ async function shareGroups(page) {
   await choose(page, '#reset-to', 'offset');
   await fill(page, '#reset-offset', '9998000');
   await submit(page);
-  await shows(page, 'dialog', 'many-0', '9,998,000', 'delivery counts begin anew');
+  await shows(page, 'dialog', 'many-0', '9,998,000', 'delivery counts start again');
   await submit(page);
   await shows(page, '#lags', 'many-09,998,00010,000,0002,000');
   await press(page, '#views a', 'Groups');

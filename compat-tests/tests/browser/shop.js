@@ -227,10 +227,10 @@ async function changedTopics(page) {
   await create('new');
   await until(page, 'the new topic', () => document.getElementById('produce').checkVisibility());
   await press(page, '.open', '0 @ 1');
-  await shows(page, '.record .problem', 'created anew');
+  await shows(page, '.record .problem', 'created again');
   await press(page, '.again');
   await submit(page);
-  await shows(page, 'dialog .problem', 'created anew');
+  await shows(page, 'dialog .problem', 'created again');
 
   await visit(page, {topic: 'retired', partition: 0, offset: 0});
   await press(page, '.again');

@@ -419,7 +419,7 @@ fn cursors_of_an_earlier_topic_of_the_same_name_are_refused() {
         "records",
         json!({"topic": "t", "start": "tail", "topic_id": id}),
         409,
-        "created anew",
+        "created again",
     );
 }
 
@@ -455,7 +455,7 @@ fn a_wrong_change_is_refused_with_its_cause_and_a_right_one_is_logged() {
             "alter-topic",
             json!({"topic": {"name": "t", "id": "earlier"}, "name": "retention.ms"}),
             409,
-            "created anew",
+            "created again",
         ),
         (
             "produce",
@@ -503,7 +503,7 @@ fn a_wrong_change_is_refused_with_its_cause_and_a_right_one_is_logged() {
             "delete-topic",
             json!({"name": "t", "id": "of an earlier one"}),
             409,
-            "created anew",
+            "created again",
         ),
         (
             "delete-topic",

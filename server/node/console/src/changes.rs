@@ -135,7 +135,7 @@ impl ShownTopic {
         let id = caller.topic(&self.name)?.id;
         check_not_protected(caller, &self.name)?;
         if id.to_string() != self.id {
-            let text = "The topic has been deleted and created anew since this page was loaded. Reload the page.";
+            let text = "The topic has been deleted and created again since this page was loaded. Reload the page.";
             return Err(Failure::new(StatusCode::CONFLICT, text));
         }
         Ok(id)

@@ -104,7 +104,7 @@ impl Wanted {
 pub(crate) fn same_topic(caller: &Caller<'_>, topic: &str, known: Option<&str>) -> Result<String> {
     let topic_id = caller.topic(topic)?.id.to_string();
     if known.is_some_and(|it| it != topic_id) {
-        let text = "The topic has been deleted and created anew since these records were read.";
+        let text = "The topic has been deleted and created again since these records were read.";
         return Err(Failure::new(StatusCode::CONFLICT, text));
     }
     Ok(topic_id)

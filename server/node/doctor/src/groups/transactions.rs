@@ -74,7 +74,7 @@ fn waits_for_records(cluster: &Cluster<'_>, reader: &Reader) -> Vec<Finding> {
     let (transaction, change) = match open {
         Some(open) => (description(open), remedy(open)),
         // Its coordinator fails over, or the caller may not see it.
-None if reader.first_age_ms >= LASTING_MS => (
+        None if reader.first_age_ms >= LASTING_MS => (
             format!(
                 "a transaction of producer {producer_id}, which has been open for at least {}",
                 duration(reader.first_age_ms)

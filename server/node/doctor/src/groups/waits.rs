@@ -49,11 +49,13 @@ fn finding(group: &GroupReport, details: &GroupDetails, member: &Member) -> Opti
             .awaited
             .filter(|_| waited_ms >= LASTING_MS && !is_silent(member))?;
         // A member may take all of its max.poll.interval.ms.
-        (Severity::Note, format!(
+        (
+            Severity::Note,
+            format!(
                 "The rebalance has waited {} for this member to {}, and waits up to {} more. It still sends \
                  heartbeats, so it runs and does not poll: it is busy with a record, or the application has stopped \
                  using this consumer without closing it.",
-duration(waited_ms),
+                duration(waited_ms),
                 awaited_step(step),
                 duration(left_ms)
             ),

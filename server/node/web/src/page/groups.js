@@ -104,7 +104,7 @@ function resetOffsets(group) {
     plan.show(rows);
     const commit = () => call('reset-offsets', {...which, offsets: Object.fromEntries(rows.map(row => [row.partition, row.offset]))});
     const effect = group.type === 'share'
-      ? 'The group will receive every record from these offsets onwards, including records that it has acknowledged, and no earlier records. All delivery counts begin anew.'
+      ? 'The group will receive every record from these offsets onwards, including records that it has acknowledged, and no earlier records. All delivery counts start again.'
       : 'Moving an offset back makes the group read records again. Moving it forward makes the group skip records.';
     const state = group.type === 'streams' ? ' The application keeps its stores, so each record that it reads again counts twice in those state stores.' : '';
     return dialog('Reset these offsets?', [h('p', null, effect, state), plan], 'Reset', commit, true);

@@ -152,5 +152,5 @@ def test_a_wait_that_gives_up_says_what_is_lacking(cluster, clients):
     with ThreadPoolExecutor() as pool:
         behind, misspelt = (pool.submit(cluster.wait_for_committed, group) for group in ("g", "gg"))
     assert "has not committed the record at offset 1 of t-0\n" in str(behind.exception())
-    assert 'Group "g" committed offset 1' in str(behind.exception())
+    assert "0 0 2 g 1 1 no members" in " ".join(str(behind.exception()).split())
     assert "no group gg" in str(misspelt.exception())

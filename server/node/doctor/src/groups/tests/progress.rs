@@ -6,8 +6,10 @@ use highwater_diagnosis::stored::{Content, Data, Framing, Stored};
 use highwater_diagnosis::traffic::{Cursor, LogRange, Origin, Repetition, Untracked};
 
 use super::traffic::{AGE_MS, World, client, cursor, scope, text};
-use crate::GroupCause::{FallingBehind, LeftBeforeReading, StartedAtEnd, StuckAtOffset};
-use crate::Severity::{Note, Problem};
+use crate::GroupCause::{
+    CommitsOneShort, FallingBehind, LeftBeforeReading, StartedAtEnd, StuckAtOffset,
+};
+use crate::Severity::{Fact, Note, Problem};
 use crate::{facts, follow_up};
 
 /// An offset at each second.
@@ -109,13 +111,11 @@ fn a_burst_may_take_until_the_next_poll_is_due() {
 
 #[test]
 fn a_record_that_is_left_for_the_next_batch_is_no_finding() {
-    for (step, is_finding) in [(1, true), (10, false)] {
+    for (step, severity) in [(1, Note), (10, Fact)] {
         let mut world = sampled(90, |_| 21, |_| 20);
         world.details.commits[0].step = step;
         world.cursors[0].delivered = vec![(21, 90_000)];
-        let said = text(world.report());
-        assert!(said.contains("the lag stays at 1"), "{said}");
-        assert_eq!(said.contains("Note"), is_finding, "{said}");
+        world.assert_tells(&[(CommitsOneShort, severity)]);
     }
 }
 

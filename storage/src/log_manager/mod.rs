@@ -429,6 +429,12 @@ impl LogManager {
         before
     }
 
+    /// The partitions whose logs have been used since about the last sweep.
+    #[doc(hidden)]
+    pub fn partitions_in_use(&self) -> Vec<TopicPartition> {
+        self.in_use.names()
+    }
+
     /// The logs that are not idle, and so need a sweep.
     fn logs_in_use(&self) -> Vec<Arc<Log>> {
         let logs = self.in_use.names().into_iter();

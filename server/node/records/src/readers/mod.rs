@@ -214,9 +214,7 @@ impl Readers {
     /// Samples the ends of the logs, forgets old connections, and counts what is left. Call it once in each
     /// [period](highwater_diagnosis::samples::PERIOD_MS).
     pub fn sample(&self, replicas: &ReplicaManager) {
-        self.ends
-            .lock()
-            .sample(&replicas.partitions(), clock::now_ms());
+        self.ends.lock().sample(replicas, clock::now_ms());
         self.sweep();
     }
 

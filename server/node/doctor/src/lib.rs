@@ -16,6 +16,7 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod cluster;
+mod coverage;
 mod facts;
 mod finding;
 mod groups;
@@ -33,6 +34,7 @@ use highwater_diagnosis::Report;
 use highwater_diagnosis::text::printable;
 
 use self::cluster::Cluster;
+pub use self::coverage::is_thorough;
 pub use self::facts::{Row, Section, facts};
 pub use self::finding::{Cause, Finding, Severity, Symptom};
 pub use self::groups::GroupCause;
@@ -81,26 +83,6 @@ pub fn examine(reports: &[Report], scope: &Scope) -> Examination {
         remarks,
         others: outages::put_first(others),
     }
-}
-
-/// Whether the rules had all that they need from these brokers. Earlier releases and full reports leave things out.
-pub fn is_thorough(reports: &[Report]) -> bool {
-    reports.iter().all(|report| {
-        let mut groups = report.groups.groups.iter();
-        let mut logs = report
-            .traffic
-            .iter()
-            .flat_map(|traffic| &traffic.logs)
-            .flat_map(|logs| &logs.partitions);
-        report.outages.is_some()
-            && logs.all(|log| log.ends.is_some())
-            && groups.all(|group| {
-                group
-                    .details
-                    .as_ref()
-                    .is_some_and(|details| details.has_all_commits)
-            })
-    })
 }
 
 fn apply_rules(reports: &[Report]) -> Vec<Finding> {

@@ -93,7 +93,7 @@ impl Diagnosis {
         if !knows_outages && !reports.is_empty() {
             notes.push("The quorum, leaders and ISR were not checked, because the brokers are of an earlier release.".to_owned());
         } else if !is_thorough(&reports) {
-            notes.push("The lag was not checked in full, because a broker is of an earlier release or has more offsets than it reports.".to_owned());
+            notes.push("The lag was not checked in full, because a broker is unavailable, is of an earlier release, or has more members, offsets or partitions than it reports.".to_owned());
         }
         let asked = reports.iter().map(|report| report.broker).collect();
         Diagnosis {

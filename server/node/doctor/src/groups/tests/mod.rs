@@ -1,6 +1,7 @@
 //! The rules at their limits, on made-up reports without traffic, as a broker of 0.1.22 sends them.
 //! `compat-tests/tests/doctor` has real clients.
 
+mod coverage;
 mod masks;
 mod progress;
 mod traffic;

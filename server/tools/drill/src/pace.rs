@@ -107,7 +107,7 @@ pub(crate) struct Pace {
     /// time, so they wait for a commit only where the fault or the verdict needs one.
     pub(crate) commits_rarely: bool,
     /// Whether the application has no output topic, and its result has already stayed wrong for a whole
-    /// [`grace`](Self::grace). Further waits then go by the time that it takes to store the input.
+    /// [`grace`](Self::grace). Further waits then go by the time that it takes to start, and to store the input.
     pub(crate) has_had_grace: bool,
 }
 
@@ -185,7 +185,8 @@ impl Pace {
         if self.has_had_grace {
             return (3 * SECOND)
                 .max(self.timeout / 20)
-                .max(2 * self.timing.storing);
+                .max(2 * self.timing.storing)
+                .max(3 * self.timing.startup);
         }
         let least = if self.timing.has_late_output { 15 } else { 3 } * SECOND;
         least.max(self.timeout / 20) + 3 * (self.timing.startup + self.timing.output_gap)
@@ -277,7 +278,7 @@ mod tests {
 
     #[test]
     fn a_later_wait_for_a_result_is_shorter_but_grows_with_the_application() {
-        for (slowness, first, later) in [(0, 15, 3), (10, 75, 20)] {
+        for (slowness, first, later) in [(0, 15, 3), (10, 75, 30)] {
             let mut pace = pace(slowness);
             pace.timing.has_late_output = true;
             assert_eq!(pace.grace().as_secs(), first);

@@ -65,13 +65,24 @@ impl CommitTimer {
         let (api, delay) = self.start.as_ref()?;
         Some(first_times.get(api)? + delay)
     }
+
+    /// The first time from `earliest` on at which the timer fires, if it does so at `due`. It may have fired unseen,
+    /// because there was nothing to commit.
+    pub(crate) fn not_before(&self, due: i64, earliest: i64) -> i64 {
+        match self.interval {
+            Some(interval @ 1..) if due < earliest => {
+                earliest + (due - earliest).rem_euclid(interval)
+            }
+            _ => due,
+        }
+    }
 }
 
-/// The times at which input should arrive around a commit that is `due`.
-pub(crate) fn flow_times(due: i64, round: usize) -> impl Iterator<Item = i64> {
+/// The times at which input should arrive around a commit that is `due`. `spread` multiplies their distance from it.
+pub(crate) fn flow_times(due: i64, round: usize, spread: u8) -> impl Iterator<Item = i64> {
     let lead = LEADS[round % LEADS.len()];
     let spacing = LEAST_SPACING.max(lead / 2);
-    (0..PORTIONS_PER_FLOW).map(move |index| due - lead + index * spacing)
+    (0..PORTIONS_PER_FLOW).map(move |index| due + (index * spacing - lead) * i64::from(spread))
 }
 
 /// A write of a few input records.
@@ -84,14 +95,15 @@ pub(crate) struct Portion {
     pub(crate) time: Option<i64>,
 }
 
-/// Whether the commit leaves out records that were waiting, or covers some that had only just arrived.
-pub(crate) fn meets_work(commit: Commit, portions: &[Portion]) -> bool {
+/// Whether the commit leaves out records that were waiting, or covers some that had only just arrived. If a write
+/// takes `latency`, so may a fetch, and until then no record waits for the application.
+pub(crate) fn meets_work(commit: Commit, portions: &[Portion], latency: i64) -> bool {
     portions.iter().any(|portion| {
         let age = portion.time.map_or(0, |time| commit.time - time);
         if commit.covered >= portion.end {
             age <= FRESH
         } else {
-            commit.covered > portion.start || age >= DELIVERY
+            commit.covered > portion.start || age >= DELIVERY.max(latency)
         }
     })
 }
@@ -139,8 +151,19 @@ mod tests {
             end: 6,
             time: Some(1000),
         }];
-        let meets = |time, covered| meets_work(commit(time, covered), &portions);
+        let meets = |time, covered| meets_work(commit(time, covered), &portions, 0);
         assert!(!meets(5000, 6) && !meets(1001, 4));
         assert!(meets(1020, 6) && meets(5000, 5) && meets(1020, 4));
+        assert!(!meets_work(commit(1020, 4), &portions, 100));
+    }
+
+    #[test]
+    fn a_missed_commit_is_expected_a_whole_interval_later() {
+        for (interval, next) in [(1000, 5000), (0, 2000)] {
+            let mut timer = CommitTimer::default();
+            timer.learn(&[commit(0, 1), commit(interval, 2)], &started(0, 0));
+            assert_eq!(timer.not_before(2000, 500), 2000);
+            assert_eq!(timer.not_before(2000, 4100), next);
+        }
     }
 }

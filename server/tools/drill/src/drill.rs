@@ -18,11 +18,13 @@ use crate::reference::{LEFT_OVER, Reference};
 use crate::report::{Report, Row};
 use crate::run::{Halt, MISSED, Run};
 use crate::scenario::{SCENARIOS, Scenario, Step};
-use crate::steps::{Performer, check_reachable};
+use crate::steps::{Doubt, Performer, check_reachable};
 use crate::verdict::{Comparison, Course, Verdict};
 
 /// A run mostly waits. With two cores, all runs of a drill overlap.
 const JOBS_PER_CORE: usize = 8;
+/// For further runs if no kill has met work in hand. A longer flow meets fewer commits, but needs less precision.
+const WIDER_SPREADS: [u8; 2] = [2, 4];
 
 /// One line on a terminal, which is rewritten as the drill goes on, and erased at its end.
 struct Status;
@@ -160,6 +162,13 @@ async fn try_scenario(
     let second = OptionFuture::from(again.map(|it| attempt(it.to_vec())));
     let (first, second) = tokio::join!(attempt(steps.to_vec()), second);
     let (mut row, has_missed) = first?;
+    if matches!(steps, [Step::KillAtCommits { .. }]) && reference.has_timely_commit {
+        for spread in WIDER_SPREADS {
+            if matches!(row.verdict, Verdict::FaultNotReached | Verdict::NotJudged) {
+                row = attempt(vec![Step::KillAtCommits { spread }]).await?.0;
+            }
+        }
+    }
     if has_missed && row.verdict == Verdict::FaultNotReached && steps.contains(&Step::WarmUp) {
         // An application that filters may have output only for the part that the warm-up takes.
         let steps = steps.iter().filter(|step| **step != Step::WarmUp);
@@ -236,10 +245,6 @@ async fn attempt(
         reference.has_check_failed.set(true);
     }
     let reason = match verdict {
-        Verdict::Passed if doubt.is_some() => {
-            verdict = Verdict::FaultNotReached;
-            doubt.map(str::to_owned)
-        }
         Verdict::Stuck if run.is_disturbed() => {
             Some(format!("{reason}; raise --timeout if it only waits"))
         }
@@ -247,7 +252,13 @@ async fn attempt(
         Verdict::NotJudged => Some(judge.obstacle(&run, &found)),
         _ => None,
     };
-    let mut row = Row::of(scenario, verdict, &found, reason);
+    let mut row = match doubt
+        .filter(|_| verdict == Verdict::Passed)
+        .map(Doubt::verdict)
+    {
+        Some((verdict, reason)) => Row::of(scenario, verdict, &found, Some(reason.to_owned())),
+        None => Row::of(scenario, verdict, &found, reason),
+    };
     row.count_records(&run, &found);
     if let Some(failure) = explained.failure.filter(|_| verdict.needs_explaining()) {
         let history = History {

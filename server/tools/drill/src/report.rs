@@ -405,6 +405,12 @@ mod tests {
     }
 
     #[test]
+    fn other_passes_do_not_make_up_for_a_kill_that_came_too_late() {
+        let (late, _) = crate::steps::Doubt::Overloaded.verdict();
+        assert_eq!(report(&[Passed, Passed, late]).exit_code(), 2);
+    }
+
+    #[test]
     fn a_whole_drill_needs_more_than_one_fault() {
         let mut verdicts = vec![FaultNotReached; SCENARIOS.len()];
         verdicts[0] = Passed;

@@ -48,8 +48,11 @@ pub(crate) enum Step {
     /// Holds a commit, and brings about a state in which the broker refuses it.
     RefuseCommit,
     Kill,
-    /// Kills the application at several commits that arrive while input flows.
-    KillAtCommits,
+    /// Kills the application at several commits that arrive while input flows. `spread` multiplies the length of each
+    /// flow, and the number of its records.
+    KillAtCommits {
+        spread: u8,
+    },
     Terminate,
     Rebalance,
     Evict,
@@ -94,7 +97,7 @@ impl Scenario {
     pub(crate) fn steps_without_output(&self, commits_rarely: bool) -> Option<&'static [Step]> {
         use Step::{Deliver, Kill, KillAtCommits, KillLeader, PlaceLeaders, Strike, WarmUp};
         match self.steps {
-            [_, Strike(Target::Work, _), .., Kill] => Some(&[KillAtCommits]),
+            [_, Strike(Target::Work, _), .., Kill] => Some(&[KillAtCommits { spread: 1 }]),
             _ if !commits_rarely => None,
             [.., KillLeader] => Some(&[PlaceLeaders, WarmUp, Deliver(&KillLeader)]),
             _ => self.steps_after_fetch(),

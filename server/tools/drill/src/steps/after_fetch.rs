@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{Performer, SHORT_WAIT};
+use super::{Doubt, Performer, SHORT_WAIT};
 use crate::input::PARTS;
 use crate::pace::CLIENT_INTERVAL;
 use crate::run::{Halt, Run};
@@ -56,7 +56,9 @@ impl Performer<'_, '_> {
             has_met_work = true;
         }
         if !has_met_work {
-            self.doubt = Some("the application had fetched no records at the fault");
+            self.doubt = Some(Doubt::NotReached(
+                "the application had fetched no records at the fault",
+            ));
         }
         Ok(())
     }

@@ -10,7 +10,7 @@ use anyhow::Result;
 use rustix::process::Signal;
 use tokio::time::sleep;
 
-use super::{Performer, aim};
+use super::{Doubt, Performer, aim};
 use crate::commit_timer::{CommitTimer, LEAST_SPACING, Portion, flow_times, meets_work};
 use crate::input::PARTS;
 use crate::pace::wall_ms;
@@ -18,23 +18,29 @@ use crate::requests::{Commit, Log};
 use crate::run::{Halt, Run};
 use crate::scenario::{Fault, Target};
 
-/// How many kills have to follow their commit within [`PROMPT_MS`]. A later one may miss the record in hand.
+/// How many kills have to follow their commit promptly. A later one may miss the record in hand.
 const KILLS: usize = 3;
-const PROMPT_MS: i64 = 25;
+const LEAST_IN_HAND_MS: i64 = 50;
 const MAX_ROUNDS: usize = 7;
 /// The input is divided into about this many portions.
 const PORTIONS: usize = 24;
 /// How often the requests are read around a flow, and for how long before and after it.
 const POLL: Duration = Duration::from_millis(1);
 const MARGIN_MS: i64 = 200;
+/// How often, and for how long after a flow, they are read if its commit is overdue, as after a slow batch.
+const OVERDUE_POLL: Duration = Duration::from_millis(8);
+const OVERDUE_MS: i64 = 2000;
+/// Writes that take longer cannot be timed to meet a commit.
+const SLOW_WRITE_MS: i64 = 100;
 /// How many polls a commit may take to be executed.
 const EXECUTION_POLLS: usize = 500;
 
-const IDLE: &str = "no commit arrived with work in hand; give --input more records";
-const LATE: &str = "each kill came too long after its commit, as on a busy machine";
+const IDLE: Doubt =
+    Doubt::NotReached("no commit arrived with work in hand; give --input more records");
 
 struct Rounds {
     timer: CommitTimer,
+    spread: u8,
     portions: RefCell<Vec<Portion>>,
     /// The time that the latest writes have taken, in ms.
     latency: Cell<Option<i64>>,
@@ -61,18 +67,20 @@ impl Rounds {
     }
 
     fn is_target(&self, commit: Commit) -> bool {
-        commit.covered > self.covered && meets_work(commit, &self.portions.borrow())
+        let latency = self.latency.get().unwrap_or_default();
+        commit.covered > self.covered && meets_work(commit, &self.portions.borrow(), latency)
     }
 }
 
 impl Performer<'_, '_> {
-    pub(super) async fn kill_at_commits(&mut self) -> Result<(), Halt> {
+    pub(super) async fn kill_at_commits(&mut self, spread: u8) -> Result<(), Halt> {
         let aimed = aim(Target::Work, self.reference)?;
         self.commit_start().await?;
         self.run.begin().await?;
         (self.mark, self.doubt) = (self.run.log.last, Some(IDLE));
         let mut rounds = Rounds {
             timer: self.reference.commit_timer.clone(),
+            spread,
             portions: RefCell::default(),
             latency: Cell::new(None),
             count: 0,
@@ -99,21 +107,25 @@ impl Performer<'_, '_> {
             if (is_target || !self.has_next_round(&rounds)) && self.run.application.is_running() {
                 let time = rounds.killed_at.take().unwrap_or_else(wall_ms);
                 self.kill_after(commit, time).await?;
-                prompt_kills += usize::from(time - commit.time <= PROMPT_MS);
+                prompt_kills += usize::from(time - commit.time <= self.time_in_hand() / 2);
                 if is_target && self.doubt.is_some() {
-                    self.doubt = (time - commit.time > self.time_in_hand()).then_some(LATE);
+                    self.doubt =
+                        (time - commit.time > self.time_in_hand()).then_some(Doubt::Overloaded);
                 }
             }
             (rounds.commits, rounds.covered) = (self.run.log.commits.len(), self.run.log.covered());
             self.release().await?;
         }
+        if self.doubt.is_some() && rounds.count > 1 && rounds.latency.get() > Some(SLOW_WRITE_MS) {
+            self.doubt = Some(Doubt::Overloaded);
+        }
         Ok(())
     }
 
-    /// For how many ms after a commit the application may still have the same record in hand.
+    /// For how many ms after a commit the application is likely to have the same record in hand.
     fn time_in_hand(&self) -> i64 {
         let storing = self.reference.pace.timing.storing.as_millis() as i64;
-        (storing / self.run.input.count() as i64).max(2 * PROMPT_MS)
+        (storing / self.run.input.count() as i64 / 2).max(LEAST_IN_HAND_MS)
     }
 
     fn has_next_round(&self, rounds: &Rounds) -> bool {
@@ -153,33 +165,35 @@ impl Performer<'_, '_> {
             self.arm(&aim(Target::Work, self.reference)?, Fault::HoldAll)
                 .await?;
             let part = self.run.input.count().div_ceil(PARTS);
-            self.flow(rounds, &[wall_ms()], part).await?;
+            self.flow(rounds, &[(wall_ms(), part)], OVERDUE_MS).await?;
         }
     }
 
     async fn flow_across_commit(&mut self, rounds: &Rounds) -> Result<(), Halt> {
         let size = (self.run.input.count() / PORTIONS).max(1);
         let (log, now) = (&self.run.log, wall_ms());
-        let mut times = Vec::from_iter((!self.has_backlog()).then_some(now));
+        let mut times = Vec::from_iter((!self.has_backlog()).then_some((now, size)));
         let Some(due) = rounds.timer.due(log.recent_commits(), &log.first_times) else {
-            times.push(now + LEAST_SPACING);
-            return Ok(self.flow(rounds, &times, size).await?);
+            times.push((now + LEAST_SPACING * i64::from(rounds.spread).pow(2), size));
+            return Ok(self.flow(rounds, &times, OVERDUE_MS).await?);
         };
-        if due - now > 4 * MARGIN_MS {
-            self.flow(rounds, &std::mem::take(&mut times), size).await?;
-            let is_near = |run: &Run<'_>| {
-                wall_ms() >= due - 2 * MARGIN_MS || rounds.commit(&run.log).is_some()
-            };
+        let due = rounds.timer.not_before(due, now);
+        let near = due - MARGIN_MS * (1 + i64::from(rounds.spread));
+        if near - now > 2 * MARGIN_MS {
+            self.flow(rounds, &std::mem::take(&mut times), MARGIN_MS)
+                .await?;
+            let is_near = |run: &Run<'_>| wall_ms() >= near || rounds.commit(&run.log).is_some();
             self.run.wait(is_near).await?;
         }
         let due = due - rounds.latency.get().unwrap_or_default();
-        times.extend(flow_times(due, rounds.count));
-        Ok(self.flow(rounds, &times, size).await?)
+        let size = size * usize::from(rounds.spread);
+        times.extend(flow_times(due, rounds.count, rounds.spread).map(|time| (time, size)));
+        Ok(self.flow(rounds, &times, OVERDUE_MS).await?)
     }
 
-    /// Writes `size` records at each of the `times`, until a commit arrives. If that meets work, the application is killed
-    /// at once, even during a write.
-    async fn flow(&mut self, rounds: &Rounds, times: &[i64], size: usize) -> Result<()> {
+    /// Writes the given number of records at each of the `times`, and then waits for `wait_ms`, until a commit arrives.
+    /// If that meets work, the application is killed at once, even during a write.
+    async fn flow(&mut self, rounds: &Rounds, times: &[(i64, usize)], wait_ms: i64) -> Result<()> {
         let Run {
             cluster,
             fed,
@@ -189,10 +203,11 @@ impl Performer<'_, '_> {
         } = &mut *self.run;
         let (before, ends) = (fed.count(), fed.ends.clone());
         let has_commit = Cell::new(rounds.commit(log).is_some());
-        let deadline = Cell::new(i64::MAX);
+        let written_at = Cell::new(None);
+        let waited = || written_at.get().map_or(0, |time: i64| wall_ms() - time);
         let write = async {
-            for time in times {
-                while wall_ms() < *time && !has_commit.get() {
+            for &(time, size) in times {
+                while wall_ms() < time && !has_commit.get() {
                     sleep(POLL).await;
                 }
                 if has_commit.get() || fed.spare() == 0 {
@@ -213,12 +228,13 @@ impl Performer<'_, '_> {
                 let usual = rounds.latency.get().unwrap_or(now - began);
                 rounds.latency.set(Some(usual.midpoint(now - began)));
             }
-            deadline.set(wall_ms() + MARGIN_MS);
+            written_at.set(Some(wall_ms()));
             anyhow::Ok(())
         };
         let watch = async {
-            while !has_commit.get() && wall_ms() < deadline.get() {
-                sleep(POLL).await;
+            while !has_commit.get() && waited() < wait_ms {
+                let is_overdue = waited() > MARGIN_MS;
+                sleep(if is_overdue { OVERDUE_POLL } else { POLL }).await;
                 log.add(cluster.requests(log.wanted()).await?, &ends);
                 if let Some(commit) = rounds.commit(log) {
                     has_commit.set(true);

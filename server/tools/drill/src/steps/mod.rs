@@ -18,6 +18,7 @@ use crate::reference::Reference;
 use crate::requests::FaultKind;
 use crate::run::{FAILED_STARTS, Halt, Run};
 use crate::scenario::{Fault, Step, Target};
+use crate::verdict::Verdict;
 
 /// The broker that is killed, and the one that has the coordinators meanwhile.
 const LEADER: i32 = 2;
@@ -65,7 +66,7 @@ fn aim(target: Target, reference: &Reference) -> Result<Aim, Halt> {
 pub(crate) fn check_reachable(steps: &[Step], reference: &Reference) -> Result<(), Halt> {
     steps.iter().try_for_each(|step| match step {
         Step::Strike(target, _) => aim(*target, reference).map(drop),
-        Step::RefuseCommit | Step::KillAtCommits => aim(Target::Commit, reference).map(drop),
+        Step::RefuseCommit | Step::KillAtCommits { .. } => aim(Target::Commit, reference).map(drop),
         Step::Deliver(_) | Step::AddPartition | Step::Rebalance | Step::Evict
             if !reference.has_input =>
         {
@@ -79,13 +80,33 @@ pub(crate) fn check_reachable(steps: &[Step], reference: &Reference) -> Result<(
     })
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Doubt {
+    NotReached(&'static str),
+    /// The fault applies to the application, but the drill was too slow for it. Other scenarios do not make up for that.
+    Overloaded,
+}
+
+impl Doubt {
+    /// What takes the place of a pass, and why.
+    pub(crate) fn verdict(self) -> (Verdict, &'static str) {
+        match self {
+            Self::NotReached(reason) => (Verdict::FaultNotReached, reason),
+            Self::Overloaded => (
+                Verdict::NotJudged,
+                "the machine was too busy for a kill right after a commit; repeat this scenario with less load",
+            ),
+        }
+    }
+}
+
 pub(crate) struct Performer<'r, 'a> {
     pub(crate) run: &'r mut Run<'a>,
     pub(crate) reference: &'r Reference,
     /// The id of the last request before the fault.
     pub(crate) mark: u64,
     /// Why the fault may have met no work. The run then goes on, and can fail, but not pass.
-    pub(crate) doubt: Option<&'static str>,
+    pub(crate) doubt: Option<Doubt>,
     /// Whether a fault lets the first write to a topic pass. That is the warm-up of an application without input.
     pub(crate) spares_first_write: bool,
 }
@@ -146,7 +167,7 @@ impl Performer<'_, '_> {
             Step::Release => self.release().await,
             Step::FailWrite => self.fail_write().await,
             Step::RefuseCommit => self.refuse_commit().await,
-            Step::KillAtCommits => self.kill_at_commits().await,
+            Step::KillAtCommits { spread } => self.kill_at_commits(spread).await,
             // An application that has given up on the held request has died with its work in hand all the same.
             Step::Kill if !run.is_holding && run.application.exits.is_empty() => {
                 self.require_hold()

@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use super::{Performer, aim};
+use super::{Doubt, Performer, aim};
 use crate::pace::{CLIENT_INTERVAL, wall_ms};
 use crate::requests::Request;
 use crate::run::{Halt, Run};
@@ -57,7 +57,7 @@ impl Performer<'_, '_> {
                 .await?;
         }
         if !self.release_commit(&commit).await? {
-            self.doubt = Some("the broker did not refuse the commit");
+            self.doubt = Some(Doubt::NotReached("the broker did not refuse the commit"));
         }
         Ok(())
     }

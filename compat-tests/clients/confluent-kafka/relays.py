@@ -265,7 +265,7 @@ def auto_committing(is_ahead: bool = True) -> None:
     consumer.subscribe(["in"])
     while True:
         if (message := consumer.poll(0.1)) is not None and not message.error():
-            time.sleep(0.2)
+            time.sleep(0.4)
             with Path(os.environ["TMPDIR"], "rows").open("ab") as file:
                 file.write(message.value() + b"\n")
             if not is_ahead:

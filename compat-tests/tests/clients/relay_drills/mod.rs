@@ -308,12 +308,16 @@ fn output_of_confluent_kafka_that_depends_on_a_batch_timer_gives_no_reference() 
 #[test]
 fn a_check_judges_what_confluent_kafka_stores_elsewhere() {
     let check = r#"echo "rows: $(wc -l <"$TMPDIR/rows")"; [ "$(wc -l <"$TMPDIR/rows")" -eq 24 ]"#;
-    let options = "--expect exactly-once --jobs 2 --scenario sigkill --scenario sigkill-before-commit --check";
+    let options = "--expect exactly-once --jobs 2 --scenario new-partition --scenario sigkill-before-commit --check";
     let report = drill_with(
         "storing",
         &Vec::from_iter(options.split(' ').chain([check])),
     );
-    assert_eq!(row(&report, "sigkill")["verdict"], "passed", "{report:#}");
+    assert_eq!(
+        row(&report, "new-partition")["verdict"],
+        "passed",
+        "{report:#}"
+    );
     let doubled = row(&report, "sigkill-before-commit");
     assert_eq!(doubled["verdict"], "check_failed", "{report:#}");
     assert_cause(&report, "sigkill-before-commit", "fetched records again");

@@ -18,8 +18,20 @@ const LOG_INTERVAL_MS: u64 = 10_000;
 const MAX_STREAKS: usize = 256;
 /// A longer pause ends a streak. Clients back off for up to 10 s.
 const STREAK_PAUSE_MS: u64 = 12_000;
+/// The clients' default for `request.timeout.ms`.
+const REQUEST_TIMEOUT_MS: u64 = 30_000;
 
 type Key = (Client, About, What);
+
+/// The pause that ends a streak of this error. A request that times out has waited before it fails.
+fn streak_pause_ms((.., what): &Key) -> u64 {
+    match what {
+        What::KeepsFailing { code, .. } if *code == ResponseError::RequestTimedOut.code() => {
+            STREAK_PAUSE_MS + REQUEST_TIMEOUT_MS
+        }
+        _ => STREAK_PAUSE_MS,
+    }
+}
 
 #[derive(Debug, Default)]
 struct Occurrences {
@@ -103,7 +115,7 @@ impl Recent {
     fn extend_streak(&mut self, key: Key, detail: &str, connection_id: u64, now_ms: u64) {
         if self.streaks.len() == MAX_STREAKS && !self.streaks.contains_key(&key) {
             self.streaks
-                .retain(|_, seen| !seen.has_paused(STREAK_PAUSE_MS, now_ms));
+                .retain(|key, seen| !seen.has_paused(streak_pause_ms(key), now_ms));
             if self.streaks.len() == MAX_STREAKS {
                 return;
             }
@@ -112,18 +124,21 @@ impl Recent {
         let unknown_id = ResponseError::UnknownTopicId.code();
         let is_of_connection =
             matches!(key.2, What::KeepsFailing { code, .. } if code == unknown_id);
+        let pause_ms = streak_pause_ms(&key);
         let seen = self.streaks.entry(key).or_default();
-        let goes_on = seen.count > 0 && !seen.has_paused(STREAK_PAUSE_MS, now_ms);
+        let goes_on = seen.count > 0 && !seen.has_paused(pause_ms, now_ms);
         if is_of_connection && goes_on && seen.connection_id != connection_id {
             return;
         }
-        seen.add(detail, connection_id, STREAK_PAUSE_MS, now_ms);
+        seen.add(detail, connection_id, pause_ms, now_ms);
     }
 
     /// `is_open` says whether the connection with an id is open.
     pub fn events(&self, now_ms: u64, is_open: &dyn Fn(u64) -> bool) -> Vec<Event> {
-        let lasting = self.streaks.iter().filter(|(_, seen)| {
-            seen.last_ms >= seen.first_ms + LASTING_MS && !seen.has_paused(STREAK_PAUSE_MS, now_ms)
+        let lasting = self.streaks.iter().filter(|(key, seen)| {
+            seen.count > 2
+                && seen.last_ms >= seen.first_ms + LASTING_MS
+                && !seen.has_paused(streak_pause_ms(key), now_ms)
         });
         let all = self.problems.iter().chain(&self.routine).chain(lasting);
         let events = all.map(|((client, about, what), seen)| Event {

@@ -96,3 +96,23 @@ fn a_deleted_topic_is_missed_only_by_a_client_that_stays() {
     broker.has_connections = true;
     assert_eq!(broker.causes(9), [Cause::UnknownTopic]);
 }
+
+#[test]
+fn a_write_that_keeps_timing_out_lasts_although_each_try_waits() {
+    let what = What::KeepsFailing {
+        api_key: ApiKey::Produce as i16,
+        code: ResponseError::RequestTimedOut.code(),
+    };
+    for (interval, last, problems) in [(31, 31, 0), (31, 62, 1), (60, 180, 0)] {
+        let mut broker = Broker::default();
+        for second in (0..=last).step_by(interval) {
+            broker.sees(second, "shop", &About::topic("orders"), &what);
+        }
+        assert_eq!(
+            broker.causes(last + 20).len(),
+            problems,
+            "{interval} {last}"
+        );
+        assert_eq!(broker.causes(last + 43), []);
+    }
+}

@@ -164,8 +164,8 @@ async fn try_scenario(
     let (mut row, has_missed) = first?;
     if matches!(steps, [Step::KillAtCommits { .. }]) && reference.has_timely_commit {
         for spread in WIDER_SPREADS {
-            if matches!(row.verdict, Verdict::FaultNotReached | Verdict::NotJudged) {
-                row = attempt(vec![Step::KillAtCommits { spread }]).await?.0;
+            if row.has_shown_nothing() {
+                row = row.repeated(attempt(vec![Step::KillAtCommits { spread }]).await?.0);
             }
         }
     }

@@ -2,10 +2,11 @@
 
 use std::io::{IsTerminal as _, Write as _};
 use std::num::NonZero;
+use std::pin::pin;
 
 use anyhow::{Result, ensure};
 use futures_util::StreamExt as _;
-use futures_util::future::OptionFuture;
+use futures_util::future::{Either, OptionFuture, select};
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::Semaphore;
 
@@ -160,7 +161,9 @@ async fn try_scenario(
     }
     let again = after_fetch.filter(|it| scenario.is_orderly() && *it != steps);
     let second = OptionFuture::from(again.map(|it| attempt(it.to_vec())));
-    let (first, second) = tokio::join!(attempt(steps.to_vec()), second);
+    let is_broken =
+        |first: &Result<(Row, bool)>| first.as_ref().is_ok_and(|(row, _)| row.verdict.is_broken());
+    let (first, second) = join_unless(attempt(steps.to_vec()), second, is_broken).await;
     let (mut row, has_missed) = first?;
     if matches!(steps, [Step::KillAtCommits { .. }]) && reference.has_timely_commit {
         for spread in WIDER_SPREADS {
@@ -191,6 +194,19 @@ async fn try_scenario(
         }
     }
     Ok(row)
+}
+
+/// Awaits both futures, but drops the second if the result of the first `is_final`.
+async fn join_unless<T>(
+    first: impl Future<Output = T>,
+    second: impl Future<Output = Option<T>>,
+    is_final: impl Fn(&T) -> bool,
+) -> (T, Option<T>) {
+    match select(pin!(first), pin!(second)).await {
+        Either::Left((first, _)) if is_final(&first) => (first, None),
+        Either::Left((first, second)) => (first, second.await),
+        Either::Right((second, first)) => (first.await, second),
+    }
 }
 
 /// Makes one run. Also returns whether no request met the fault.
@@ -273,4 +289,19 @@ async fn attempt(
         row.failure = Some(failure.revised(cause, found));
     }
     Ok((row, has_missed))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+
+    use super::join_unless;
+
+    #[tokio::test]
+    async fn a_second_run_is_left_out_only_after_a_final_result() {
+        for (is_final, second) in [(true, None), (false, Some(2))] {
+            let both = join_unless(ready(1), ready(Some(2)), |_| is_final).await;
+            assert_eq!(both, (1, second));
+        }
+    }
 }

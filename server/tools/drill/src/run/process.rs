@@ -10,7 +10,8 @@ use serde_json::json;
 use super::{Halt, MANY_EXITS, Phase, Run};
 use crate::application::SHUTDOWN;
 
-/// Each exit adds this to the wait before the next start, up to [`MANY_EXITS`].
+/// The wait before the next start. If the application has ended by itself, this counts once for each exit so far, up to
+/// [`MANY_EXITS`].
 const BACKOFF: Duration = Duration::from_millis(200);
 
 impl Run<'_> {
@@ -27,7 +28,9 @@ impl Run<'_> {
             if self.phase == Phase::Running && self.input.is_empty() && status.success() {
                 self.phase = Phase::Finished;
                 self.look().await?;
-            } else if matches!(self.phase, Phase::Running | Phase::Signalled) {
+            } else if self.phase == Phase::Signalled {
+                self.phase = Phase::RestartAt(self.clock.now() + BACKOFF);
+            } else if self.phase == Phase::Running {
                 let backoff = BACKOFF * self.application.exits.len().min(MANY_EXITS) as u32;
                 self.phase = Phase::RestartAt(self.clock.now() + backoff);
             }

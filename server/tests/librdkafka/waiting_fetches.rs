@@ -6,14 +6,14 @@ use std::time::Duration;
 use compat_tests::broker::BrokerKind;
 use compat_tests::each_broker::shared;
 use compat_tests::raw::{
-    self, Connection, ShareSession, code, create_topic_request, fetch_partition, fetch_request,
-    list_offsets_request, produce_request, s,
+    self, Connection, ShareMember, ShareSession, code, create_topic_request, fetch_partition,
+    fetch_request, list_offsets_request, produce_request, s,
 };
 use highwater::{EmbeddedCluster, test_cluster};
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::{
-    AlterClientQuotasRequest, ApiVersionsRequest, FetchRequest, FetchResponse, ListOffsetsRequest,
-    OffsetForLeaderEpochRequest, ProduceRequest,
+    AlterClientQuotasRequest, ApiVersionsRequest, FetchRequest, FetchResponse,
+    FindCoordinatorRequest, ListOffsetsRequest, OffsetForLeaderEpochRequest, ProduceRequest,
 };
 use uuid::Uuid;
 
@@ -226,7 +226,16 @@ fn a_fetch_that_gives_way_counts_against_the_quota() {
 fn a_share_fetch_gives_way_unless_it_asks_for_batching() {
     let mut scene = Scene::new(JAVA);
     let partitions = [(scene.topic_id, 0)];
-    let mut session = ShareSession::new(&unique("group"), "member");
+    let group = unique("group");
+    // Without an assignment the partition has no state, and each fetch fails.
+    let mut member = ShareMember::new(&group, "member", &[&scene.topic]);
+    let find = FindCoordinatorRequest::default().with_key(s(&group));
+    eventually(LIMIT, "the partition is assigned", || {
+        scene.producer.call(3, &find).unwrap();
+        member.heartbeat(&mut scene.producer).unwrap();
+        member.assigned.contains(&partitions[0]).then_some(())
+    });
+    let mut session = ShareSession::new(&group, "member");
     eventually(LIMIT, "a share fetch waits", || {
         let request = session
             .fetch_request(&partitions, &[])

@@ -120,11 +120,11 @@ fn saturated_broker() -> [String; 4] {
 
 fn failover() -> String {
     let table = Section::of(BENCHMARKS, "Failover");
-    let ours = table.value("`cluster-fail-over`", 0, HIGHWATER);
-    let kafka = table.value("`cluster-fail-over`", 0, KAFKA) / 1000.0;
-    let controller = table.value("`cluster-controller-fail-over`", 0, HIGHWATER) / 1000.0;
+    let seconds = |row, column| table.value("`client-fail-over`", row, column) / 1000.0;
+    let (ours, kafka) = (seconds(3, HIGHWATER), seconds(3, KAFKA));
+    let controller = seconds(5, HIGHWATER);
     format!(
-        "resume in {ours:.0} ms, and with Kafka in {kafka:.0} s. If that node was also the active controller, \
+        "consumer {ours:.1} s late, and with Kafka {kafka:.0} s. If that node was also the active controller, \
          Highwater needs {controller:.1} s"
     )
 }

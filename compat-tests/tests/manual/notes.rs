@@ -8,7 +8,7 @@ use Note::{After, As, FailsWith, With};
 pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("README.md", "cargo test", "`.ci/run` runs it, as an ordinary user"),
     ("README.md", "python3 -m venv ", "it downloads packages; the transcript runs with the confluent-kafka of the `clients` suite"),
-    ("docs/benchmarks.md", "cargo run --release ", "a build and a measurement of minutes"),
+    ("docs/benchmarks.md", "cargo run --release -p compat-tests ", "a build and a measurement of minutes"),
     ("docs/benchmarks.md", "cargo test -p compat-tests --test cluster what_fits ", "a measurement of minutes; the `cluster` suite has the same loads"),
     ("docs/docker.md", "docker build ", "a build of minutes; `images` of the `docker` suite builds the image"),
     ("docs/docker.md", "docker run -p ", "it needs a Docker daemon; `images` of the `docker` suite runs the image"),

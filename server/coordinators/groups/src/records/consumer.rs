@@ -383,6 +383,16 @@ impl ClassicMember {
 }
 
 impl CurrentAssignment {
+    /// The `previous_epoch` of the assignment that follows this one. While that `is_same`, the value is kept: the member
+    /// still uses it if the response with its new epoch was lost.
+    pub(crate) fn previous_epoch_of_next(&self, is_same: bool) -> i32 {
+        if is_same {
+            self.previous_epoch
+        } else {
+            self.epoch
+        }
+    }
+
     fn put(&self, out: &mut Vec<u8>) -> Result<(), RecordError> {
         out.put_i32(self.epoch);
         out.put_i32(self.previous_epoch);

@@ -43,7 +43,7 @@ pub(super) use heartbeat::merged;
 pub(super) use metadata_hash::TopicHashes;
 pub(super) use reconcile::Progress;
 pub use request::{ConsumerHeartbeat, HeartbeatReply, Refusal};
-pub(super) use request::{JOIN, LEAVE, LEAVE_FOR_A_WHILE, is_blank};
+pub(super) use request::{JOIN, LEAVE, LEAVE_FOR_A_WHILE};
 pub use search::{RegexMatches, RegexSearch, VisibleTopics};
 pub(super) use sessions::Sessions;
 pub use stored::ConsumerGroupState;

@@ -153,17 +153,11 @@ impl Reconciliation<'_> {
                 assigned.insert(*partition, self.target_epoch);
             }
         }
-        // If nothing changes, keep `previous_epoch`: the member still uses it if the response with its new epoch was
-        // lost.
         let is_same = (current.epoch, current.state) == (self.target_epoch, state)
             && assigned == current.assigned;
         CurrentAssignment {
             epoch: self.target_epoch,
-            previous_epoch: if is_same {
-                current.previous_epoch
-            } else {
-                current.epoch
-            },
+            previous_epoch: current.previous_epoch_of_next(is_same),
             state,
             assigned,
             pending_revocation: AssignedPartitions::new(),

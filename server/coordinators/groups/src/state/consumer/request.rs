@@ -95,14 +95,14 @@ impl From<ResponseError> for Refusal {
 }
 
 /// Whether Java's `trim` would leave nothing of the text. That removes control characters too.
-pub(in crate::state) fn is_blank(text: &str) -> bool {
+fn is_blank(text: &str) -> bool {
     text.bytes().all(|byte| byte <= b' ')
 }
 
 impl ConsumerHeartbeat {
     /// Runs Kafka's checks that do not depend on the group's state, in Kafka's order.
     pub fn validate(&self, config: &ConsumerGroupConfig) -> Result<(), Refusal> {
-        if let Some(flaw) = self.flaw() {
+        if let Some(flaw) = self.blank_id_flaw().or_else(|| self.epoch_flaw()) {
             return Err(Refusal::new(ResponseError::InvalidRequest, flaw));
         }
         let offered = || config.assignors.iter().map(|assignor| assignor.name());
@@ -122,23 +122,26 @@ impl ConsumerHeartbeat {
         }
     }
 
-    fn flaw(&self) -> Option<&'static str> {
-        let joins = self.epoch == JOIN;
+    /// The message for the first id that is blank. Consumer, share and Streams groups check them in the same order.
+    pub(in crate::state) fn blank_id_flaw(&self) -> Option<&'static str> {
         let needs_id = !self.may_omit_member_id || self.epoch > JOIN || self.epoch == LEAVE;
+        if needs_id && is_blank(&self.member_id) {
+            Some("MemberId can't be empty.")
+        } else if is_blank(&self.group_id) {
+            Some("GroupId can't be empty.")
+        } else if self.instance_id.as_deref().is_some_and(is_blank) {
+            Some("InstanceId can't be empty.")
+        } else if self.rack_id.as_deref().is_some_and(is_blank) {
+            Some("RackId can't be empty.")
+        } else {
+            None
+        }
+    }
+
+    /// The message for an invalid epoch, or for a field that does not suit the epoch.
+    fn epoch_flaw(&self) -> Option<&'static str> {
+        let joins = self.epoch == JOIN;
         let flaws = [
-            (
-                needs_id && is_blank(&self.member_id),
-                "MemberId can't be empty.",
-            ),
-            (is_blank(&self.group_id), "GroupId can't be empty."),
-            (
-                self.instance_id.as_deref().is_some_and(is_blank),
-                "InstanceId can't be empty.",
-            ),
-            (
-                self.rack_id.as_deref().is_some_and(is_blank),
-                "RackId can't be empty.",
-            ),
             (
                 joins && self.rebalance_timeout_ms.is_none(),
                 "RebalanceTimeoutMs must be provided in first request.",

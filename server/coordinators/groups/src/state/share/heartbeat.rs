@@ -10,7 +10,7 @@ use crate::ids::{GroupType, MemberId, by_topic};
 use crate::records::consumer::CurrentAssignment;
 use crate::records::share;
 use crate::state::change::Change;
-use crate::state::consumer::{JOIN, LEAVE, is_blank, merged};
+use crate::state::consumer::{JOIN, LEAVE, merged};
 use crate::state::{
     ConsumerHeartbeat, Effects, GroupShard, HeartbeatReply, Now, Refusal, ReplyToken,
 };
@@ -24,12 +24,8 @@ impl ConsumerHeartbeat {
         let id_chars = self.member_id.encode_utf16().count();
         let flaw = if !(1..=MAX_MEMBER_ID_CHARS).contains(&id_chars) {
             "Invalid member id in the request."
-        } else if is_blank(&self.member_id) {
-            "MemberId can't be empty."
-        } else if is_blank(&self.group_id) {
-            "GroupId can't be empty."
-        } else if self.rack_id.as_deref().is_some_and(is_blank) {
-            "RackId can't be empty."
+        } else if let Some(flaw) = self.blank_id_flaw() {
+            flaw
         } else if self.epoch == JOIN && self.topics.as_deref().is_none_or(BTreeSet::is_empty) {
             "SubscribedTopicNames must be set in first request."
         } else if self.epoch < LEAVE {
@@ -111,11 +107,7 @@ impl Change<'_> {
         let topics = self.existing_topics(names.flat_map(|member| member.topics.iter()));
         let target = stored.target(member_id).iter().copied();
         let assigned = target.filter(|(topic_id, _)| topics.contains_key(topic_id));
-        let previous_epoch = if old.epoch == epoch {
-            old.previous_epoch
-        } else {
-            old.epoch
-        };
+        let previous_epoch = old.previous_epoch_of_next(old.epoch == epoch);
         let new = share::current(epoch, previous_epoch, assigned);
         let has_new_partitions = new.assigned != old.assigned;
         if new != *old {

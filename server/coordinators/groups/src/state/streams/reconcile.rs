@@ -170,17 +170,11 @@ impl Reconciliation<'_> {
             assigned,
             pending_revocation: revoked,
         };
-        // While nothing changes, `previous_epoch` is kept: the member may still use it, if the response with its new
-        // epoch was lost.
         let current = self.current;
         let is_same = (current.epoch, current.state) == (epoch, state) && tasks == *self.tasks;
         let next = CurrentAssignment {
             epoch,
-            previous_epoch: if is_same {
-                current.previous_epoch
-            } else {
-                current.epoch
-            },
+            previous_epoch: current.previous_epoch_of_next(is_same),
             state,
             ..current.clone()
         };

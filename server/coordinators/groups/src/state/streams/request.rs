@@ -6,7 +6,7 @@ use std::sync::Arc;
 use kafka_protocol::ResponseError;
 
 use crate::records::streams::{Endpoint, TasksByRole};
-use crate::state::consumer::{JOIN, LEAVE_FOR_A_WHILE, is_blank};
+use crate::state::consumer::{JOIN, LEAVE_FOR_A_WHILE};
 use crate::state::{ConsumerHeartbeat, Refusal};
 use crate::topology::{TaskOffsets, Topology};
 
@@ -70,14 +70,8 @@ impl StreamsHeartbeat {
             .filter(|(is_empty, _)| joins && **is_empty != Some(true));
         let flaw = if has_pattern {
             "Regular expressions for source topics are not supported yet."
-        } else if is_blank(&member.member_id) {
-            "MemberId can't be empty."
-        } else if is_blank(&member.group_id) {
-            "GroupId can't be empty."
-        } else if member.instance_id.as_deref().is_some_and(is_blank) {
-            "InstanceId can't be empty."
-        } else if member.rack_id.as_deref().is_some_and(is_blank) {
-            "RackId can't be empty."
+        } else if let Some(flaw) = member.blank_id_flaw() {
+            flaw
         } else if joins && member.rebalance_timeout_ms.is_none() {
             "RebalanceTimeoutMs must be provided in first request."
         } else if let Some((_, role)) = not_empty.next() {

@@ -5,6 +5,7 @@ use highwater_groups::GroupType;
 use highwater_groups::state::Refusal;
 use highwater_network::RequestContext;
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::TopicName;
 
 use crate::node::GroupsPart;
 
@@ -31,6 +32,19 @@ pub(super) fn admit(
 ) -> Result<(), ResponseError> {
     require_served(part, group_type)?;
     part.authorizer.check(ctx, Resource::Group(group_id))
+}
+
+/// As [`admit`], and also checks the topics that a heartbeat subscribes to, if it names any.
+pub(super) fn admit_subscriber(
+    part: &GroupsPart,
+    ctx: &RequestContext,
+    group_type: GroupType,
+    group_id: &str,
+    topics: Option<&[TopicName]>,
+) -> Result<(), Refusal> {
+    admit(part, ctx, group_type, group_id)?;
+    let names = topics.into_iter().flatten().map(|name| name.as_str());
+    require_topics(part, ctx, names, None)
 }
 
 /// Checks that the client has its request's right on each topic. A denial has `message`, and does not name the topic.

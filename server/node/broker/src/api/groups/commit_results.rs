@@ -123,3 +123,12 @@ impl Results {
         }
     }
 }
+
+/// The error of a commit for a group that does not exist. Only newer request versions know GROUP_ID_NOT_FOUND.
+pub(super) fn unknown_group_error(knows_not_found: bool) -> ResponseError {
+    if knows_not_found {
+        ResponseError::GroupIdNotFound
+    } else {
+        ResponseError::IllegalGeneration
+    }
+}

@@ -13,7 +13,7 @@ use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 
-use super::access::{admit, require_topics};
+use super::access::admit_subscriber;
 use super::sender::{Sender, note_heartbeat};
 use crate::api::coordinator_answer::{error_message, owned, owned_option, reply, text};
 use crate::node::GroupsPart;
@@ -29,10 +29,8 @@ pub(super) fn handle(
 ) -> Reply {
     let sender = Sender::new(&request.group_id, request.instance_id.as_ref())
         .joining(request.member_epoch == 0);
-    let names = request.subscribed_topic_names.iter().flatten();
-    let allowed = admit(part, ctx, GroupType::Consumer, &request.group_id)
-        .map_err(Refusal::from)
-        .and_then(|()| require_topics(part, ctx, names.map(|name| name.as_str()), None));
+    let topics = request.subscribed_topic_names.as_deref();
+    let allowed = admit_subscriber(part, ctx, GroupType::Consumer, &request.group_id, topics);
     if let Err(refusal) = allowed {
         return respond(ctx, &sender, Err(refusal)).into();
     }

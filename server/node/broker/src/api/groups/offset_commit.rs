@@ -11,9 +11,8 @@ use highwater_wire::messages::offset_commit_response::{
 };
 use highwater_wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use highwater_wire::{Reply, ResponseBody};
-use kafka_protocol::ResponseError;
 
-use super::commit_results::{Results, Topics};
+use super::commit_results::{Results, Topics, unknown_group_error};
 use super::sender::{Sender, note_commit};
 use crate::api::coordinator_answer::{owned, owned_option, reply};
 use crate::node::GroupsPart;
@@ -58,11 +57,7 @@ pub(super) fn handle(
         instance_id: owned_option(request.group_instance_id.as_ref()),
         generation: request.generation_id_or_member_epoch,
         retention_ms: Some(request.retention_time_ms).filter(|retention_ms| *retention_ms >= 0),
-        unknown_group_error: if ctx.api_version >= UNKNOWN_GROUP {
-            ResponseError::GroupIdNotFound
-        } else {
-            ResponseError::IllegalGeneration
-        },
+        unknown_group_error: unknown_group_error(ctx.api_version >= UNKNOWN_GROUP),
         offsets,
     };
     let answer = part.groups.commit_offsets(&commit);

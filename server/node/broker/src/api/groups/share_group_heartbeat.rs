@@ -9,7 +9,7 @@ use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafka_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 
-use super::access::{admit, require_topics};
+use super::access::admit_subscriber;
 use super::sender::{Sender, note_heartbeat};
 use crate::api::coordinator_answer::{error_message, owned, owned_option, reply, text};
 use crate::node::GroupsPart;
@@ -21,14 +21,11 @@ pub(super) fn handle(
     request: ShareGroupHeartbeatRequest,
 ) -> Reply {
     let sender = Sender::new(&request.group_id, None).joining(request.member_epoch == 0);
-    let names = request.subscribed_topic_names.iter().flatten();
-    let allowed = admit(part, ctx, GroupType::Share, &request.group_id)
-        .map_err(Refusal::from)
-        .and_then(|()| require_topics(part, ctx, names.map(|name| name.as_str()), None));
+    let topics = request.subscribed_topic_names.as_deref();
+    let allowed = admit_subscriber(part, ctx, GroupType::Share, &request.group_id, topics);
     if let Err(refusal) = allowed {
         return respond(ctx, &sender, Err(refusal)).into();
     }
-    let topics = request.subscribed_topic_names.as_ref();
     let heartbeat = ConsumerHeartbeat {
         group_id: owned(&request.group_id),
         member_id: owned(&request.member_id),

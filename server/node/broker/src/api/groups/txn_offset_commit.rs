@@ -14,7 +14,7 @@ use highwater_wire::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 
-use super::commit_results::{Results, Topics};
+use super::commit_results::{Results, Topics, unknown_group_error};
 use super::sender::Sender;
 use crate::api::coordinator_answer::{owned, owned_option, reply};
 use crate::node::GroupsPart;
@@ -47,11 +47,7 @@ pub(super) async fn handle(
         instance_id: owned_option(request.group_instance_id.as_ref()),
         generation: request.generation_id_or_member_epoch,
         retention_ms: None,
-        unknown_group_error: if ctx.api_version >= TOPIC_IDS {
-            ResponseError::GroupIdNotFound
-        } else {
-            ResponseError::IllegalGeneration
-        },
+        unknown_group_error: unknown_group_error(ctx.api_version >= TOPIC_IDS),
         offsets,
     };
     let answer = match verify(part, ctx.api_version, &request).await {

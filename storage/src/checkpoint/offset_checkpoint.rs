@@ -34,6 +34,7 @@ pub(crate) const CLEANER_OFFSET_CHECKPOINT: &str = "cleaner-offset-checkpoint";
 pub(crate) struct OffsetCheckpoint {
     dir: PathBuf,
     name: &'static str,
+    was_found: bool,
     was_unreadable: bool,
     /// Held, before `offsets`, while the file is changed.
     writing: Mutex<()>,
@@ -139,6 +140,7 @@ impl OffsetCheckpoint {
         Self {
             dir: dir.to_owned(),
             name,
+            was_found: has_file,
             was_unreadable: !has_file && dir.join(name).exists(),
             writing: Mutex::new(()),
             offsets: Mutex::new(Offsets {
@@ -158,6 +160,11 @@ impl OffsetCheckpoint {
     /// Whether there is a valid file, with or without offsets.
     pub(crate) fn exists(&self) -> bool {
         self.offsets.lock().has_file
+    }
+
+    /// Whether the start found a valid file. Unlike [`Self::exists`], this does not change while the logs are opened.
+    pub(crate) fn was_found(&self) -> bool {
+        self.was_found
     }
 
     /// Whether the start found a file that was damaged or empty, so that its offsets are unknown rather than absent.

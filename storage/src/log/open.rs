@@ -278,6 +278,7 @@ impl OpenLog {
             if let Some(next) = later.front()
                 && self.is_lost_in_crash(listing, &segment, tail.next_offset, next)
                 && !self.is_wide_gap(listing, tail.next_offset, next)?
+                && !self.has_brought_gap(listing, tail.next_offset..next.base_offset())?
             {
                 keep_segments(
                     dir,
@@ -326,10 +327,10 @@ impl OpenLog {
     ) -> bool {
         let gap = end_offset..next.base_offset();
         let checkpoint = &self.log_dir.recovery_points;
-        // A log that is missing from an existing checkpoint is newer than it, so its recovery point is 0. Without any
-        // checkpoint the same is assumed for a gap that cannot be old: one beside an empty segment of a log that is not
-        // compacted, and any gap in the metadata log.
-        let is_new = checkpoint.exists()
+        // A log that is missing from an existing checkpoint may be newer than it, so its recovery point is 0. Without
+        // any checkpoint the same is assumed for a gap that cannot be old: one beside an empty segment of a log that is
+        // not compacted, and any gap in the metadata log.
+        let is_new = checkpoint.was_found()
             || (segment.size().min(next.size()) == 0 && !self.config.cleanup_policy.compact)
             || self.is_metadata();
         let recovery_point = checkpoint

@@ -41,6 +41,20 @@ impl OpenLog {
         })
     }
 
+    /// Whether the log came to this log directory with `gap`, which is then no sign of records lost in a crash: the
+    /// `gaps` file lists it, and the log has no recovery point here, which compaction writes before it leaves a gap.
+    ///
+    /// Beyond a known recovery point the file proves nothing, since it keeps the gaps that a truncation has removed.
+    pub(super) fn has_brought_gap(
+        &self,
+        listing: &Listing,
+        gap: Range<i64>,
+    ) -> Result<bool, StorageError> {
+        let recovery_point = self.log_dir.recovery_points.get(&self.topic_partition);
+        Ok(recovery_point.is_none()
+            && Gaps::read(&self.dir, listing, None)?.is_some_and(|gaps| gaps.covers(&gap)))
+    }
+
     /// Puts an empty segment in the place of first segments that are lost, so that the log starts where it did. Should
     /// this replica lead, its followers would otherwise delete their copies of the lost records.
     pub(super) fn keep_log_start(

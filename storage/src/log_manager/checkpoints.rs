@@ -84,6 +84,46 @@ impl LogManager {
             .is_err_and(|error| error.kind() == ErrorKind::NotFound)
     }
 
+    /// Gives a log that was moved to `log_dir` by hand the cleaner offset that has stayed in its old log directory.
+    /// Nothing else explains the gaps that Apache Kafka's compaction has left. The recovery point stays behind, since
+    /// it does not say that the moved files are on disk.
+    pub(super) fn adopt_cleaner_offset(
+        &self,
+        log_dir: &LogDir,
+        topic_partition: &TopicPartition,
+    ) -> Result<(), StorageError> {
+        let knows_log = |dir: &LogDir| dir.recovery_points.get(topic_partition).is_some();
+        if knows_log(log_dir) {
+            return Ok(());
+        }
+        let left_behind = self.dirs.iter().filter_map(|old| {
+            let offset = old.cleaner_offsets.get(topic_partition)?;
+            (knows_log(old.as_ref()) && self.is_gone(old, topic_partition)).then_some(offset)
+        });
+        if let Some(offset) = left_behind.min() {
+            log_dir.cleaner_offsets.set(topic_partition, offset)?;
+            self.forget_cleaner_offsets_left_behind(topic_partition);
+        }
+        Ok(())
+    }
+
+    /// Removes the partition's cleaner offset from the log directories that no longer have its log, so that no later
+    /// start [adopts](Self::adopt_cleaner_offset) it for other records. Errors are only logged.
+    pub(super) fn forget_cleaner_offsets_left_behind(&self, topic_partition: &TopicPartition) {
+        for log_dir in &self.dirs {
+            if log_dir.cleaner_offsets.get(topic_partition).is_none() {
+                continue;
+            }
+            let _call = log_dir.calls.begin();
+            if self.is_gone(log_dir, topic_partition)
+                && let Err(error) = log_dir.cleaner_offsets.remove(topic_partition)
+            {
+                tracing::warn!(%topic_partition, %error, "cannot write the cleaner checkpoint");
+                log_dir.note_error(&error);
+            }
+        }
+    }
+
     /// Writes the recovery point checkpoint of each directory that has none, after the logs were opened. Without that
     /// file, a start would take a gap that a power cut left for an old one.
     pub(super) fn write_missing_recovery_points(&self) {

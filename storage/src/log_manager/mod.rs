@@ -269,6 +269,7 @@ impl LogManager {
         config: LogConfig,
         now_ms: i64,
     ) -> Result<Log, StorageError> {
+        self.adopt_cleaner_offset(log_dir, topic_partition)?;
         OpenLog {
             topic_partition: topic_partition.clone(),
             log_dir: Arc::clone(log_dir),
@@ -352,6 +353,7 @@ impl LogManager {
                 return self.open_log(log_dir, topic_partition, &dir, config, now_ms);
             }
         }
+        self.forget_cleaner_offsets_left_behind(topic_partition);
         // Picks the log directory round robin, and goes on to the next if one is full or has failed.
         let turn = self.next_dir.fetch_add(1, Ordering::Relaxed);
         let mut error = StorageError::UnknownPartition(topic_partition.clone());

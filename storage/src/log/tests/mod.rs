@@ -15,6 +15,7 @@ mod kept;
 mod large_offsets;
 mod many_segments;
 mod model;
+mod moved_by_hand;
 mod mutation;
 mod outdated;
 mod read_ahead;

@@ -23,7 +23,7 @@ use parking_lot::{Mutex, RwLock};
 use super::damage::{Damage, Remainder, keep_file, keep_segments};
 use super::epoch_check::EpochCheck;
 use super::evicted_producers::load_evicted_files;
-use super::holes::{extents, remember_holes};
+use super::holes::{extents, gaps_between, remember_holes};
 use super::idle::Idleness;
 use super::listing::{Listing, remove};
 use super::producer_recovery::recover_producers;
@@ -169,6 +169,7 @@ impl OpenLog {
         )?;
         mark.take_if(|_| have_changed);
         let now_ms = self.now_ms;
+        let is_new_here = checkpointed.is_none() && self.log_dir.recovery_points.was_found();
         let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
         *log.start_file.lock() = start_file;
         let has_holes = !holes.is_empty();
@@ -185,6 +186,9 @@ impl OpenLog {
         let flushed = if has_holes {
             // The recovery point must pass the holes, or the next crash would cost all records behind them.
             log.checkpoint_flushed_below(log.log_end_offset())
+        } else if is_new_here && gaps_between(&extents).next().is_some() {
+            // Until the log has a recovery point, a start believes its `gaps` file, which a truncation makes stale.
+            log.checkpoint_flushed_below(log.active_segment()?.base_offset())
         } else if is_recovery_point_unknown && mark.is_none() {
             // With a recovery point of 0, the next recovery would take old gaps for records lost in a crash. Below a
             // recovery mark there are no gaps.

@@ -178,3 +178,16 @@ fn a_log_that_is_created_again_elsewhere_has_not_moved() {
     shorten_segment(&disks.path("new/t-0"), 2, 1);
     assert_eq!(contents(&disks.start(BOTH), "t"), (vec![0, 1, 2], None));
 }
+
+#[test]
+fn a_truncation_right_after_a_move_does_not_hide_a_loss() {
+    let disks = Disks::stopped(true);
+    let dir = disks.move_log("t-0");
+    let logs = disks.start(BOTH);
+    let log = log_of(&logs, "t");
+    log.truncate_to(0).expect("truncated");
+    fill(&log);
+    drop((log, logs));
+    shorten_segment(&dir, 2, 1);
+    assert_eq!(contents(&disks.start(BOTH), "t"), (vec![0, 1, 2], None));
+}

@@ -1,5 +1,6 @@
 //! Bringing the checkpoints of the log directories up to date with their logs.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::sync::Arc;
 
@@ -65,9 +66,12 @@ impl LogManager {
             }
         }
         if logs.len() >= self.logs.read().len() {
+            let mut kept = BTreeSet::from_iter(self.offline.lock().keys().cloned());
+            // A log that was moved away by hand and could not be opened has yet to adopt its cleaner offset.
+            kept.retain(|it| log_dir.cleaner_offsets.get(it).is_some());
             let mut next_write = checkpoint.next_write();
-            let futures = self.futures_in(log_dir);
-            next_write.remove_if(|it| !futures.contains(it) && self.is_gone(log_dir, it));
+            kept.extend(self.futures_in(log_dir));
+            next_write.remove_if(|it| !kept.contains(it) && self.is_gone(log_dir, it));
         }
         checkpoint.save_all()
     }

@@ -191,3 +191,17 @@ fn a_truncation_right_after_a_move_does_not_hide_a_loss() {
     shorten_segment(&dir, 2, 1);
     assert_eq!(contents(&disks.start(BOTH), "t"), (vec![0, 1, 2], None));
 }
+
+#[test]
+fn a_cleaner_offset_that_cannot_be_written_is_adopted_later() {
+    let disks = Disks::stopped(false);
+    std::fs::remove_file(disks.move_log("t-0").join("gaps")).expect("removed");
+    let obstacle = disks.path("new/cleaner-offset-checkpoint.tmp");
+    std::fs::create_dir(&obstacle).expect("created");
+    let logs = disks.start(BOTH);
+    assert_eq!(logs.offline_partitions().len(), 1);
+    logs.write_checkpoints().expect("written");
+    drop(logs);
+    std::fs::remove_dir(obstacle).expect("removed");
+    assert_eq!(contents(&disks.start(BOTH), "t"), (KEPT.to_vec(), None));
+}

@@ -115,7 +115,10 @@ impl LogManager {
     /// start [adopts](Self::adopt_cleaner_offset) it for other records. Errors are only logged.
     pub(super) fn forget_cleaner_offsets_left_behind(&self, topic_partition: &TopicPartition) {
         for log_dir in &self.dirs {
-            if log_dir.cleaner_offsets.get(topic_partition).is_none() {
+            // An offset without a recovery point is never adopted, and not worth waiting for a disk that may hang.
+            if log_dir.cleaner_offsets.get(topic_partition).is_none()
+                || log_dir.recovery_points.get(topic_partition).is_none()
+            {
                 continue;
             }
             let _call = log_dir.calls.begin();

@@ -205,3 +205,15 @@ fn a_cleaner_offset_that_cannot_be_written_is_adopted_later() {
     std::fs::remove_dir(obstacle).expect("removed");
     assert_eq!(contents(&disks.start(BOTH), "t"), (KEPT.to_vec(), None));
 }
+
+#[test]
+fn a_log_that_left_long_ago_is_created_without_a_write_to_its_old_disk() {
+    let disks = Disks::stopped(true);
+    std::fs::remove_dir_all(disks.path("old/t-0")).expect("removed");
+    let logs = disks.start(&["new", "old"]);
+    logs.write_checkpoints().expect("written");
+    let read = || std::fs::read(disks.path("old/cleaner-offset-checkpoint")).expect("read");
+    let before = read();
+    log_of(&logs, "t");
+    assert_eq!(read(), before);
+}

@@ -297,3 +297,47 @@ fn a_restored_registry_gives_no_id_of_a_lost_schema_to_another() {
     assert!((1_000_002..11_000_002).contains(&first), "{first}");
     assert_eq!(register(&mut cluster, "bytes"), first + 1);
 }
+
+#[test]
+fn a_new_producer_commits_although_its_coordinator_has_an_older_backup_than_its_partition() {
+    const STATE_LOG: &str = "1/__transaction_state-0";
+    let mut cluster = Cluster::new(&[1], &[1]);
+    let settings = fs::read_to_string(cluster.path("1.properties")).expect("read");
+    let settings = format!("{settings}transaction.state.log.num.partitions=1\n");
+    fs::write(cluster.path("1.properties"), settings).expect("written");
+    let commit = cluster.tool(
+        1,
+        "producer-perf-test --topic orders --num-records 1 --throughput -1 --payload-monotonic --transactional-id shop",
+    );
+    let assert_committed = |cluster: &Cluster, count: usize| {
+        let read = format!(
+            "console-consumer --topic orders --partition 0 --offset earliest --isolation-level read_committed \
+             --max-messages {count} --timeout-ms 60000"
+        );
+        assert_eq!(cluster.run(&cluster.tool(1, &read)), "0\n".repeat(count));
+    };
+    cluster.start(&[1]);
+    cluster.create(1, "orders", "1");
+    cluster.run(&commit);
+    cluster.kill(&[1]);
+    let mut copy = program("cp");
+    copy.args(["-R", STATE_LOG, "backup"])
+        .current_dir(cluster.root.path());
+    succeeded(copy.run_to_end());
+
+    cluster.start(&[1]);
+    for _ in 0..3 {
+        cluster.run(&commit);
+    }
+    assert_committed(&cluster, 4);
+    cluster.kill(&[1]);
+
+    fs::remove_dir_all(cluster.path(STATE_LOG)).expect("removed");
+    fs::rename(cluster.path("backup"), cluster.path(STATE_LOG)).expect("restored");
+    cluster.run("recover-metadata 1");
+    cluster.start(&[1]);
+    for count in [5, 6] {
+        cluster.run(&commit);
+        assert_committed(&cluster, count);
+    }
+}

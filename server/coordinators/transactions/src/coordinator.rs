@@ -1,7 +1,7 @@
 //! [`TransactionCoordinator`]: the ids of the `__transaction_state` partitions that this broker leads.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI16, Ordering};
+use std::sync::atomic::{AtomicI16, AtomicI64, Ordering};
 use std::time::Duration;
 
 use highwater_config::BrokerConfig;
@@ -20,6 +20,7 @@ use crate::markers::MarkerSender;
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionState};
 use crate::outcome::TxnIdentity;
 use crate::records::MAX_ID_BYTES;
+use crate::restore::restored_ids_end;
 use crate::state::{Outcome, Request, TransactionShard, VerificationSwitch};
 
 /// How long a request waits before it gets a retriable error. The transactional id stays pending until the outcome of
@@ -50,6 +51,7 @@ pub struct TransactionMetrics {
 pub struct TransactionCoordinator {
     shards: Arc<Coordinator<TransactionShard>>,
     feature_level: Arc<AtomicI16>,
+    restored_ids_end: AtomicI64,
     verification: VerificationSwitch,
     max_timeout_ms: i32,
     marker_room: MarkerRoom,
@@ -85,6 +87,7 @@ impl TransactionCoordinator {
         Arc::new(TransactionCoordinator {
             shards,
             feature_level,
+            restored_ids_end: AtomicI64::new(0),
             verification,
             max_timeout_ms: settings.max_timeout_ms,
             marker_room,
@@ -107,17 +110,22 @@ impl TransactionCoordinator {
 
     /// Loads the partitions that `local_broker` leads at startup.
     pub fn on_start(&self, image: &ClusterImage, local_broker: BrokerId) {
-        self.feature_level
-            .store(image.transaction_version(), Ordering::Relaxed);
+        self.follow_image(image);
         self.shards.on_start(image, local_broker);
     }
 
     /// Loads and unloads partitions after a metadata change. The replica manager must have applied the change first.
     pub fn on_metadata(&self, image: &ClusterImage, delta: &ClusterDelta, local_broker: BrokerId) {
-        self.feature_level
-            .store(image.transaction_version(), Ordering::Relaxed);
+        self.follow_image(image);
         self.shards.on_metadata(image, delta, local_broker);
         self.repeat_markers_for_new_leaders(image, delta);
+    }
+
+    fn follow_image(&self, image: &ClusterImage) {
+        self.feature_level
+            .store(image.transaction_version(), Ordering::Relaxed);
+        self.restored_ids_end
+            .store(restored_ids_end(image), Ordering::Relaxed);
     }
 
     fn repeat_markers_for_new_leaders(&self, image: &ClusterImage, delta: &ClusterDelta) {
@@ -153,7 +161,11 @@ impl TransactionCoordinator {
         }
         self.request(
             transactional_id,
-            Request::InitProducerId { timeout_ms, known },
+            Request::InitProducerId {
+                timeout_ms,
+                known,
+                restored_ids_end: self.restored_ids_end.load(Ordering::Relaxed),
+            },
         )
     }
 

@@ -5,6 +5,7 @@
 //! - `coordinator`: [`TransactionCoordinator`], on the runtime that it shares with groups;
 //! - `actions`: gets markers written through a [`MarkerSender`], and producer ids from a [`ProducerIdSource`];
 //! - `state`: all ids of one partition, without I/O, clock and randomness;
+//! - `restore`: which producer ids may come from a backup;
 //! - `log` and `records`: `__transaction_state` in Kafka's own encoding.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
@@ -16,6 +17,7 @@ mod markers;
 mod metadata;
 mod outcome;
 mod records;
+mod restore;
 mod state;
 
 pub use actions::ProducerIdSource;

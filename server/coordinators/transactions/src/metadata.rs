@@ -11,6 +11,9 @@ pub(crate) type TransactionalId = Arc<str>;
 /// The transaction version from which every end of a transaction bumps the epoch (KIP-890).
 pub const EPOCH_PER_TRANSACTION: i16 = 2;
 
+/// The highest epoch that a client is given.
+const LAST_CLIENT_EPOCH: i16 = i16::MAX - 1;
+
 /// One incarnation of a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProducerIdAndEpoch {
@@ -25,7 +28,12 @@ impl ProducerIdAndEpoch {
     /// Whether the producer id has run out of epochs. The highest epoch is reserved for the markers that fence the
     /// producer.
     pub(crate) fn is_exhausted(self) -> bool {
-        self.epoch >= i16::MAX - 1
+        self.epoch >= LAST_CLIENT_EPOCH
+    }
+
+    pub(crate) fn with_last_client_epoch(self) -> Self {
+        let epoch = LAST_CLIENT_EPOCH;
+        Self { epoch, ..self }
     }
 
     pub(crate) fn bumped(self) -> Self {

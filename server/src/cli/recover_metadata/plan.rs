@@ -13,7 +13,8 @@ use highwater_storage::{BrokerId, TopicId};
 
 /// Epochs that are skipped: metadata that no copy has may have used them, and partitions may hold records of them.
 const EPOCH_GAP: i32 = 1000;
-/// Producer ids that are skipped, for the same reason.
+/// Producer ids that are skipped, for the same reason. The transaction coordinator recognises restored ids by this gap, so
+/// it must not shrink.
 const PRODUCER_ID_GAP: i64 = 1_000_000;
 
 /// One copy of the metadata.

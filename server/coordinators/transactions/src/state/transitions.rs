@@ -17,6 +17,8 @@ pub(crate) enum Request {
         timeout_ms: i32,
         /// The id and epoch of a producer that recovers from an error (KIP-360).
         known: Option<ProducerIdAndEpoch>,
+        /// Producer ids below this one may [come from a backup](crate::restore).
+        restored_ids_end: i64,
     },
     AddPartitions {
         producer: ProducerIdAndEpoch,
@@ -57,9 +59,14 @@ pub(super) fn decide(
     context: Context,
 ) -> Decision {
     let decided = match (request, current) {
-        (&Request::InitProducerId { timeout_ms, known }, _) => {
-            init_producer_id(current, timeout_ms, known, context)
-        }
+        (
+            &Request::InitProducerId {
+                timeout_ms,
+                known,
+                restored_ids_end,
+            },
+            _,
+        ) => init_producer_id(current, timeout_ms, known, restored_ids_end, context),
         (_, None) => Err(ResponseError::InvalidProducerIdMapping),
         (
             Request::AddPartitions {
@@ -110,6 +117,7 @@ fn init_producer_id(
     current: Option<&TransactionMetadata>,
     timeout_ms: i32,
     known: Option<ProducerIdAndEpoch>,
+    restored_ids_end: i64,
     context: Context,
 ) -> Result<Decision, ResponseError> {
     let empty = |producer, previous_producer_id| {
@@ -144,6 +152,10 @@ fn init_producer_id(
     Ok(match current.state {
         Ongoing => fence(current, context),
         _ if current.producer.is_exhausted() => with_new_id(Some(current.producer.id)),
+        // Only for a new producer: one that recovers may be a zombie whose successor only the partitions know.
+        _ if known.is_none() && current.producer.id < restored_ids_end => {
+            empty(current.producer.with_last_client_epoch(), None)
+        }
         _ => empty(current.producer.bumped(), None),
     })
 }

@@ -34,9 +34,17 @@ pub(super) fn partition(index: i32) -> TopicPartition {
 }
 
 pub(super) fn init(known: Option<ProducerIdAndEpoch>) -> Request {
+    init_after_restore(known, 0)
+}
+
+pub(super) fn init_after_restore(
+    known: Option<ProducerIdAndEpoch>,
+    restored_ids_end: i64,
+) -> Request {
     Request::InitProducerId {
         timeout_ms: TIMEOUT_MS as i32,
         known,
+        restored_ids_end,
     }
 }
 

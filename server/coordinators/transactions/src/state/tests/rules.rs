@@ -198,3 +198,28 @@ fn the_epoch_before_is_no_retry_once_the_next_one_was_used() {
         assert_eq!(h.call(end(old, true, 2)), Err(ProducerFenced));
     }
 }
+
+#[test]
+fn a_new_producer_of_a_restored_id_fences_all_its_epochs() {
+    let start = || init_after_restore(None, 2);
+    for level in 0..=2 {
+        let (mut harness, _) = Harness::ongoing(level, 5);
+        assert_eq!(harness.call(start()), Err(ConcurrentTransactions));
+        assert_eq!(harness.call(start()), Ok(producer(1, 32766)));
+        for zombie in [5, 6, 7, 32765].map(|epoch| producer(1, epoch)) {
+            let recover = init_after_restore(Some(zombie), 2);
+            for request in [add(zombie, 0), end(zombie, true, level), recover] {
+                assert_eq!(harness.call(request), Err(ProducerFenced));
+            }
+        }
+        assert_eq!(harness.call(start()), Ok(producer(2, 0)));
+        assert_eq!(harness.call(start()), Ok(producer(2, 1)));
+    }
+}
+
+#[test]
+fn a_recovering_producer_of_a_restored_id_skips_no_epochs() {
+    let (mut harness, old) = Harness::at_epoch(2, 5);
+    let recover = init_after_restore(Some(old), 2);
+    assert_eq!(harness.call(recover), Ok(producer(1, 6)));
+}

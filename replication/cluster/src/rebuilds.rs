@@ -8,6 +8,10 @@ use super::configs::config_record;
 use super::image::{ClusterImage, ConfigResource};
 use super::records::MetadataRecord;
 
+/// A rebuild skips at least this many producer ids, because metadata that no copy has may have given them out. The
+/// transaction coordinator recognises restored ids by this gap, also by one that an earlier release has left.
+pub const PRODUCER_ID_GAP: i64 = 1_000_000;
+
 const KEY: &str = "rebuilds";
 /// The count at the last allocation of producer ids.
 const PRODUCER_IDS_KEY: &str = "rebuilds-at-producer-ids";

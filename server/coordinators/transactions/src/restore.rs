@@ -9,9 +9,6 @@
 
 use highwater_replication::cluster::{ClusterImage, rebuilds};
 
-/// `recover-metadata` skips at least this many producer ids.
-const SKIPPED_PRODUCER_IDS: i64 = 1_000_000;
-
 /// A bound above all producer ids from before the last `recover-metadata`; 0 if that has never run.
 ///
 /// The exact bound is not stored, so this one rises with each allocation. An id that it passes later only uses up its
@@ -22,5 +19,5 @@ pub(crate) fn restored_ids_end(image: &ClusterImage) -> i64 {
     }
     image
         .next_producer_id()
-        .saturating_sub(SKIPPED_PRODUCER_IDS)
+        .saturating_sub(rebuilds::PRODUCER_ID_GAP)
 }

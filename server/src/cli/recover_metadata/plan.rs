@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Context as _;
 use highwater_metadata::History;
 use highwater_replication::cluster::log_ends::log_ends_feature;
+use highwater_replication::cluster::rebuilds::PRODUCER_ID_GAP;
 use highwater_replication::cluster::records::{PartitionRecord, ProducerIdsRecord};
 use highwater_replication::cluster::{
     ClusterImage, MetadataRecord, ReplicationDefaults, TopicRules, rebuilds,
@@ -13,9 +14,6 @@ use highwater_storage::{BrokerId, TopicId};
 
 /// Epochs that are skipped: metadata that no copy has may have used them, and partitions may hold records of them.
 const EPOCH_GAP: i32 = 1000;
-/// Producer ids that are skipped, for the same reason. The transaction coordinator recognises restored ids by this gap, so
-/// it must not shrink.
-const PRODUCER_ID_GAP: i64 = 1_000_000;
 
 /// One copy of the metadata.
 #[derive(Clone)]

@@ -93,6 +93,11 @@ pub(super) fn check_producer(
     current: &TransactionMetadata,
     producer: ProducerIdAndEpoch,
 ) -> Result<(), ResponseError> {
+    // The same error as after any other epoch. Kafka answers INVALID_PRODUCER_ID_MAPPING, after which a Java producer
+    // whose transaction has timed out cannot abort and go on.
+    if was_rotated(current, producer) {
+        return Err(ResponseError::ProducerFenced);
+    }
     if producer.id != current.producer.id {
         return Err(ResponseError::InvalidProducerIdMapping);
     }

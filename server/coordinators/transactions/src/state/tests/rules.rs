@@ -141,6 +141,18 @@ fn a_timeout_at_the_last_epoch_leads_to_a_new_id() {
 }
 
 #[test]
+fn a_producer_recovers_from_a_timeout_at_the_last_epoch_as_at_any_other() {
+    for (epoch, next) in [(5, producer(1, 6)), (32766, producer(2, 0))] {
+        let (mut harness, old) = Harness::ongoing(2, epoch);
+        harness.pass(TIMEOUT_MS + 1);
+        harness.settle();
+        assert_eq!(harness.call(add(old, 1)), Err(ProducerFenced));
+        assert_eq!(harness.call(end(old, false, 2)), Ok(next));
+        assert_eq!(harness.call(add(next, 1)), Ok(next));
+    }
+}
+
+#[test]
 fn the_timeout_runs_from_the_start_of_each_transaction() {
     for fails_over in [false, true] {
         let (mut h, p) = Harness::ongoing(2, 0);

@@ -68,10 +68,10 @@ impl LogManager {
         if logs.len() >= self.logs.read().len() {
             let mut kept = BTreeSet::from_iter(self.offline.lock().keys().cloned());
             // A log that was moved away by hand and could not be opened has yet to adopt its cleaner offset.
-            kept.retain(|it| log_dir.cleaner_offsets.get(it).is_some());
+            kept.retain(|log| log_dir.cleaner_offsets.get(log).is_some());
             let mut next_write = checkpoint.next_write();
             kept.extend(self.futures_in(log_dir));
-            next_write.remove_if(|it| !kept.contains(it) && self.is_gone(log_dir, it));
+            next_write.remove_if(|log| !kept.contains(log) && self.is_gone(log_dir, log));
         }
         checkpoint.save_all()
     }

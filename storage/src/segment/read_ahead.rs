@@ -28,15 +28,14 @@ const SCAN_BYTES: usize = 16 << 20;
 const EXTRA_BYTES: usize = SENDFILE_MARGIN_BYTES;
 /// A consumer that takes more at a time gets no further read-ahead than one that takes this much.
 const MAX_STEP_BYTES: usize = 2 << 20;
-/// How many fetches the read-ahead stays in front of a consumer. Each fetch tops it up by its own size, because other
-/// reads would wait behind larger steps.
-const FETCHES_AHEAD: usize = 2;
 
 /// The position up to which a segment should be cached for a consumer that was just given its byte range `read`. `None`
 /// if the consumer takes too little at a time to outrun the [`EXTRA_BYTES`] that a read from disk loads anyway.
+///
+/// It covers only the next fetch, because other reads would wait behind a larger step.
 fn plan_read_ahead(read: Range<usize>) -> Option<usize> {
     let step = read.len().min(MAX_STEP_BYTES);
-    (step >= MIN_SENDFILE_BYTES).then_some(read.end + FETCHES_AHEAD * step)
+    (step >= MIN_SENDFILE_BYTES).then_some(read.end + step)
 }
 
 /// The right to read ahead in a segment, which one job has at a time. Dropping it allows the next job.
@@ -180,7 +179,7 @@ mod tests {
     fn read_ahead_grows_with_a_consumer_s_fetches_up_to_a_limit() {
         const MIB: usize = 1 << 20;
         assert_eq!(plan_read_ahead(MIB..MIB + 1000), None);
-        assert_eq!(plan_read_ahead(MIB..2 * MIB), Some(4 * MIB));
-        assert_eq!(plan_read_ahead(0..50 * MIB), Some(54 * MIB));
+        assert_eq!(plan_read_ahead(MIB..2 * MIB), Some(3 * MIB));
+        assert_eq!(plan_read_ahead(0..50 * MIB), Some(52 * MIB));
     }
 }

@@ -6,7 +6,7 @@ const BATCHES: i64 = 48;
 const FETCH_BYTES: usize = 1 << 20;
 
 #[test]
-fn after_a_read_ahead_the_next_fetches_do_not_wait_for_the_disk() {
+fn after_a_read_ahead_the_next_fetch_does_not_wait_for_the_disk() {
     let fixture = Fixture::new(LogConfig::default());
     let log = fixture.open();
     let mut builder = RecordBatchBuilder::new();
@@ -28,9 +28,7 @@ fn after_a_read_ahead_the_next_fetches_do_not_wait_for_the_disk() {
         assert!(log.next_read_ahead(&first).is_none(), "one job at a time");
         job();
     }
-    for offset in [4, 8] {
-        let read = log.read_if_resident(offset, FETCH_BYTES, BATCHES, true);
-        let read = read.expect("read").expect("in the page cache");
-        assert_eq!(read.records.len(), 4 * quarter.len());
-    }
+    let read = log.read_if_resident(4, FETCH_BYTES, BATCHES, true);
+    let read = read.expect("read").expect("in the page cache");
+    assert_eq!(read.records.len(), 4 * quarter.len());
 }

@@ -119,7 +119,7 @@ impl OpenLog {
         }
         // The clean-shutdown marker may be from an earlier run, while the last run ended in a power cut.
         let is_refuted = self.was_clean
-            && self.log_dir.recovery_points.exists()
+            && self.log_dir.recovery_points.was_found()
             && has_changed(listing, recovery_point, log_end_offset);
         // For the metadata log this is no sign of loss: a start that ends early appends to it without writing
         // checkpoints.

@@ -157,6 +157,20 @@ fn the_checkpoint_that_one_log_creates_does_not_cut_off_the_next() {
 }
 
 #[test]
+fn the_checkpoint_that_one_log_creates_does_not_make_the_next_look_changed() {
+    let disks = Disks::stopped(true);
+    let checkpoint = disks.path("old/recovery-point-offset-checkpoint");
+    std::fs::remove_file(&checkpoint).expect("removed");
+    for name in ["old/t-0", "old/u-0"] {
+        shorten_segment(&disks.path(name), 2, 0);
+    }
+    let (_logs, text) = logged(|| disks.start(&["old"]));
+    assert!(checkpoint.exists());
+    assert!(text.contains("t-0") && text.contains("u-0"), "{text}");
+    assert!(!text.contains("changed since the clean shutdown"), "{text}");
+}
+
+#[test]
 fn a_gap_from_before_a_truncation_does_not_hide_a_loss() {
     let disks = Disks::stopped(true);
     let logs = disks.start(BOTH);

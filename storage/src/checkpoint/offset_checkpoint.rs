@@ -157,12 +157,7 @@ impl OffsetCheckpoint {
         self.offsets.lock().in_file.get(topic_partition).copied()
     }
 
-    /// Whether there is a valid file, with or without offsets.
-    pub(crate) fn exists(&self) -> bool {
-        self.offsets.lock().has_file
-    }
-
-    /// Whether the start found a valid file. Unlike [`Self::exists`], this does not change while the logs are opened.
+    /// Whether the start found a valid file, with or without offsets. Later writes do not change this.
     pub(crate) fn was_found(&self) -> bool {
         self.was_found
     }

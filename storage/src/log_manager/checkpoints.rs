@@ -131,13 +131,13 @@ impl LogManager {
         }
     }
 
-    /// Writes the recovery point checkpoint of each directory that has none, after the logs were opened. Without that
+    /// Writes the recovery point checkpoint of each directory that had none, after the logs were opened. Without that
     /// file, a start would take a gap that a power cut left for an old one.
     pub(super) fn write_missing_recovery_points(&self) {
         let logs = self.logs_where(|log| *log.topic_partition().topic != *CLUSTER_METADATA_TOPIC);
         for log_dir in &self.dirs {
             let checkpoint = &log_dir.recovery_points;
-            if !checkpoint.exists()
+            if !checkpoint.was_found()
                 && let Err(error) =
                     self.write_checkpoint(log_dir, checkpoint, &logs, RECOVERY_POINT)
             {

@@ -171,6 +171,18 @@ fn the_checkpoint_that_one_log_creates_does_not_make_the_next_look_changed() {
 }
 
 #[test]
+fn the_checkpoint_that_one_log_creates_gets_the_other_logs_too() {
+    let disks = Disks::stopped(false);
+    let checkpoint = disks.path("new/recovery-point-offset-checkpoint");
+    std::fs::remove_file(&checkpoint).expect("removed");
+    shorten_segment(&disks.move_log("t-0"), 2, 0);
+    disks.move_log("u-0");
+    drop(disks.start(ONLY_NEW));
+    let text = std::fs::read_to_string(checkpoint).expect("read");
+    assert!(text.contains("\nu 0 8\n"), "{text}");
+}
+
+#[test]
 fn a_gap_from_before_a_truncation_does_not_hide_a_loss() {
     let disks = Disks::stopped(true);
     let logs = disks.start(BOTH);

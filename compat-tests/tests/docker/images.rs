@@ -231,7 +231,7 @@ fn the_health_check_fails_where_nothing_answers() {
     assert_eq!(asked.status.code(), Some(1));
     let text = String::from_utf8(asked.stderr).unwrap();
     assert!(
-        text.starts_with("highwater: no good health of 127.0.0.1:9644: Connection refused"),
+        text.starts_with("highwater: 127.0.0.1:9644 is not healthy: Connection refused"),
         "{text}"
     );
     assert_eq!(text.lines().count(), 1, "{text}");

@@ -122,7 +122,7 @@ async fn ask_node(
         let tls = config.http_security.https.contains(&0).then_some(&no_key);
         for path in check.probes() {
             let asked = ask_http(host, http.port, tls, path).await;
-            asked.with_context(|| format!("no good health of {host}:{}", http.port))?;
+            asked.with_context(|| format!("{host}:{} is not healthy", http.port))?;
         }
         return Ok(());
     }
@@ -152,13 +152,13 @@ async fn ask_node(
     if check == Check::Live {
         // A starting node has bound its listeners, but does not answer on them yet.
         let connected = connect(host, port, None).await.map(drop);
-        return connected.with_context(|| format!("no good health of {host}:{port}"));
+        return connected.with_context(|| format!("{host}:{port} is not healthy"));
     }
     // A health check does not see whether the node was started with --tls.
     let may_have_flag = tls.is_none() && secure::has_made_certificates(config);
     if !may_have_flag || ask_listener(host, port, Some(&no_key)).await.is_err() {
         let asked = ask_listener(host, port, tls).await;
-        asked.with_context(|| format!("no good health of {host}:{port}"))?;
+        asked.with_context(|| format!("{host}:{port} is not healthy"))?;
     }
     // The registry starts after the broker, and its ports refuse connections until then.
     for address in registry.iter().filter(|address| address.port != 0) {

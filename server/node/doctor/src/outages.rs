@@ -126,6 +126,19 @@ pub(crate) fn explain(reports: &[Report], event: &Event, error: ResponseError) -
         })
 }
 
+/// A broker that has sent a report is running, so its replica is missing for another reason, such as a replaced disk.
+fn how_to_get_logs_back(reports: &[Report], outage: &TopicOutage) -> String {
+    let missing = outage.missing_brokers();
+    let is_running = |id| reports.iter().any(|report| report.broker == id);
+    if !outage.missing.is_empty() && outage.missing.iter().copied().all(is_running) {
+        format!(
+            "No broker needs starting. Read the warnings of {missing}, and check the log directories there."
+        )
+    } else {
+        format!("Start {missing}, with the same log directories.")
+    }
+}
+
 fn of_topic(reports: &[Report], outage: &TopicOutage) -> Option<Finding> {
     let (missing, topic) = (outage.missing_brokers(), shell_word(&outage.topic));
     let coordinated = coordinated_by(&outage.topic);
@@ -138,9 +151,9 @@ fn of_topic(reports: &[Report], outage: &TopicOutage) -> Option<Finding> {
                 None => "Nothing can be written or read there.",
             },
             format!(
-                "Start {missing}, with the same log directories. If those are lost for good, this elects a running \
-                 replica, which may lack records: highwater leader-election --bootstrap-server HOST:PORT \
-                 --election-type unclean --topic {topic} --partition {}",
+                "{} If those are lost for good, this elects a running replica, which may lack records: highwater \
+                 leader-election --bootstrap-server HOST:PORT --election-type unclean --topic {topic} --partition {}",
+                how_to_get_logs_back(reports, outage),
                 outage.partitions.first()?
             ),
         ),
@@ -257,6 +270,16 @@ mod tests {
     fn the_newest_metadata_count() {
         let reports = [leaderless(8, &["new"], None), leaderless(7, &["old"], None)];
         assert_eq!(named(&reports, None, None), ["new"]);
+    }
+
+    #[test]
+    fn only_a_broker_that_does_not_answer_is_to_be_started() {
+        for (answering, advice) in [(1, "Start broker 2,"), (2, "No broker needs starting.")] {
+            let mut report = leaderless(1, &["t"], None);
+            report.broker = answering;
+            let change = &examine(&[report], &Scope::default()).findings[0].change;
+            assert!(change.starts_with(advice), "{change}");
+        }
     }
 
     #[test]

@@ -106,14 +106,14 @@ fn saturated_broker() -> [String; 4] {
     let cluster_p999 =
         Section::of(BENCHMARKS, "Three brokers").value("`cluster-produce-64k`", 1, RATIO);
     let worst_p999 = small_p999.max(large_p999).max(cluster_p999);
-    let [from_disk_p99, from_disk_cpu] =
-        [1, 3].map(|row| table.value("`fetch-6-disk`", row, RATIO));
+    let [from_disk_rate, from_disk_cpu] =
+        [0, 3].map(|row| table.value("`fetch-6-disk`", row, RATIO));
     [
         format!("{small:.0} times as many small produce requests"),
         format!("produce requests is up to {worst_p999:.1} times"),
         format!("{large:.1} times the sustained throughput"),
         format!(
-            "from disk has {from_disk_p99:.1} times Kafka's p99 latency, and takes {from_disk_cpu:.1} times"
+            "from disk reaches {from_disk_rate:.2} times Kafka's rate, and takes {from_disk_cpu:.1} times"
         ),
     ]
 }

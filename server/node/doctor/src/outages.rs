@@ -128,14 +128,18 @@ pub(crate) fn explain(reports: &[Report], event: &Event, error: ResponseError) -
 
 /// A broker that has sent a report is running, so its replica is missing for another reason, such as a replaced disk.
 fn how_to_get_logs_back(reports: &[Report], outage: &TopicOutage) -> String {
-    let missing = outage.missing_brokers();
-    let is_running = |id| reports.iter().any(|report| report.broker == id);
-    if !outage.missing.is_empty() && outage.missing.iter().copied().all(is_running) {
+    let mut stopped = outage.clone();
+    for report in reports {
+        stopped.missing.remove(&report.broker);
+    }
+    if stopped.missing.is_empty() {
+        let running = outage.missing_brokers();
         format!(
-            "No broker needs starting. Read the warnings of {missing}, and check the log directories there."
+            "No broker needs starting. Read the errors logged by {running}, and check the log directories there."
         )
     } else {
-        format!("Start {missing}, with the same log directories.")
+        let stopped = stopped.missing_brokers();
+        format!("Start {stopped}, with the same log directories.")
     }
 }
 
@@ -274,9 +278,14 @@ mod tests {
 
     #[test]
     fn only_a_broker_that_does_not_answer_is_to_be_started() {
-        for (answering, advice) in [(1, "Start broker 2,"), (2, "No broker needs starting.")] {
+        for (missing, advice) in [
+            (vec![2, 3], "Start broker 2 and broker 3,"),
+            (vec![1, 2], "Start broker 2,"),
+            (vec![1], "No broker needs starting."),
+        ] {
             let mut report = leaderless(1, &["t"], None);
-            report.broker = answering;
+            report.broker = 1;
+            report.outages.as_mut().unwrap().topics[0].missing = BTreeSet::from_iter(missing);
             let change = &examine(&[report], &Scope::default()).findings[0].change;
             assert!(change.starts_with(advice), "{change}");
         }

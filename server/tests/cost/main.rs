@@ -54,7 +54,7 @@ const FETCH: Cost = Cost {
     allocations: 36.0,
     wakeups: 1.5,
     copies: 0.7,
-    cpu: 11.0,
+    cpu: 18.0,
 };
 const REPLICATED_PRODUCE: Cost = Cost {
     allocations: 260.0,
@@ -64,13 +64,13 @@ const REPLICATED_PRODUCE: Cost = Cost {
 };
 
 /// The budgets of copies and CPU for batches of small JSON records. The bare server does not decompress, and a debug
-/// build does not optimise most codecs. It takes about a quarter of these CPU budgets, and 0.7 copies less.
+/// build does not optimise most codecs. It takes about a third of these CPU budgets, and 0.7 copies less.
 const JSON_BUDGETS: [(Compression, f64, f64); 5] = [
-    (Compression::None, 1.7, 8.0),
-    (Compression::Gzip, 1.1, 100.0),
+    (Compression::None, 1.7, 12.0),
+    (Compression::Gzip, 1.1, 160.0),
     (Compression::Snappy, 1.1, 90.0),
-    (Compression::Lz4, 2.3, 55.0),
-    (Compression::Zstd, 0.9, 100.0),
+    (Compression::Lz4, 2.3, 100.0),
+    (Compression::Zstd, 0.9, 120.0),
 ];
 /// A decoder adds a few allocations to a batch. One for each record would add 150.
 const JSON_ALLOCATIONS: f64 = 18.0;

@@ -120,6 +120,8 @@ fn a_consumer_leaves_no_reader_behind_on_a_former_leader() {
     with_doctor(&ClusterOptions::new(), |cluster, doctor| {
         let running = start(cluster, "healthy");
         running.wait_for_output("ready");
+        // A consumer that asked only the next leader for the end would get a line of its own there.
+        wait_for_facts(doctor, "healthy", "waits for new records", 2);
         cluster.stop(2).unwrap();
         wait_for_facts(doctor, "healthy", "waits for new records", 1);
         cluster.start_again(2).unwrap();

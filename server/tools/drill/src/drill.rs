@@ -24,8 +24,10 @@ use crate::verdict::{Comparison, Course, Verdict};
 
 /// A run mostly waits. With two cores, all runs of a drill overlap.
 const JOBS_PER_CORE: usize = 8;
-/// For further runs if no kill has met work in hand. A longer flow meets fewer commits, but needs less precision.
-const WIDER_SPREADS: [u8; 2] = [2, 4];
+/// How often the kills at commits are repeated if they have shown too little.
+const FURTHER_KILL_RUNS: usize = 3;
+/// The spread doubles after a run that has shown nothing. A longer flow meets fewer commits, but needs less precision.
+const WIDEST_SPREAD: u8 = 4;
 
 /// One line on a terminal, which is rewritten as the drill goes on, and erased at its end.
 struct Status;
@@ -166,10 +168,17 @@ async fn try_scenario(
     let (first, second) = join_unless(attempt(steps.to_vec()), second, is_broken).await;
     let (mut row, has_missed) = first?;
     if matches!(steps, [Step::KillAtCommits { .. }]) && reference.has_timely_commit {
-        for spread in WIDER_SPREADS {
-            if row.has_shown_nothing() {
-                row = row.repeated(attempt(vec![Step::KillAtCommits { spread }]).await?.0);
+        let (mut spread, mut earlier_kills) = (1, 0.0);
+        for _ in 0..FURTHER_KILL_RUNS {
+            let kills = reference.kill_evidence.get().prompt_kills;
+            if kills <= earlier_kills {
+                spread *= 2;
             }
+            if !row.has_shown_nothing() || spread > WIDEST_SPREAD {
+                break;
+            }
+            earlier_kills = kills;
+            row = row.repeated(attempt(vec![Step::KillAtCommits { spread }]).await?.0);
         }
     }
     if has_missed && row.verdict == Verdict::FaultNotReached && steps.contains(&Step::WarmUp) {

@@ -25,6 +25,7 @@ mod guard;
 mod identity;
 mod input;
 mod judge;
+mod kill_evidence;
 mod observer;
 mod pace;
 mod process;

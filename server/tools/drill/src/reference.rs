@@ -12,6 +12,7 @@ use crate::arguments::DrillArguments;
 use crate::commit_timer::CommitTimer;
 use crate::identity::{Field, stable_and_changing};
 use crate::input::{Input, PARTS, Record};
+use crate::kill_evidence::KillEvidence;
 use crate::pace::{CLIENT_INTERVAL, Pace, Timing, Yield};
 use crate::report::Row;
 use crate::requests::Habits;
@@ -39,6 +40,8 @@ pub(crate) struct Reference {
     pub(crate) has_strict_check: bool,
     /// Whether `--check` has failed in a scenario.
     pub(crate) has_check_failed: Cell<bool>,
+    /// What the kills at commits have shown, in all runs so far.
+    pub(crate) kill_evidence: Cell<KillEvidence>,
     pub(crate) notes: Vec<String>,
 }
 
@@ -260,6 +263,7 @@ impl Reference {
             can_run_side_by_side,
             has_strict_check,
             has_check_failed: Cell::new(false),
+            kill_evidence: Cell::default(),
             notes: Vec::new(),
         };
         if arguments.ordered {

@@ -13,14 +13,16 @@ use tokio::time::sleep;
 use super::{Doubt, Performer, aim};
 use crate::commit_timer::{CommitTimer, LEAST_SPACING, Portion, flow_times, meets_work};
 use crate::input::PARTS;
+use crate::kill_evidence::{KILLS_FOR_PASS, Kill};
 use crate::pace::wall_ms;
 use crate::requests::{Commit, Log};
 use crate::run::{Halt, Run};
 use crate::scenario::{Fault, Target};
 
-/// How many kills have to follow their commit promptly. A later one may miss the record in hand.
-const KILLS: usize = 3;
-const LEAST_IN_HAND_MS: i64 = 50;
+/// How many prompt kills a run aims for.
+const KILLS: u8 = KILLS_FOR_PASS + 1;
+/// Each application is taken to need at least twice this time for a record.
+const LEAST_IN_HAND_MS: i64 = 25;
 const MAX_ROUNDS: usize = 7;
 /// The input is divided into about this many portions.
 const PORTIONS: usize = 24;
@@ -36,7 +38,7 @@ const SLOW_WRITE_MS: i64 = 100;
 const EXECUTION_POLLS: usize = 500;
 
 const IDLE: Doubt =
-    Doubt::NotReached("no commit arrived with work in hand; give --input more records");
+    Doubt::NotReached("too few commits arrived with work in hand; give --input more records");
 
 struct Rounds {
     timer: CommitTimer,
@@ -57,8 +59,8 @@ struct Rounds {
 
 impl Rounds {
     /// Rounds that take seconds each are not repeated for the sake of one kill.
-    fn wanted_kills(&self) -> usize {
-        KILLS - usize::from(self.timer.is_slow() && self.count >= KILLS)
+    fn wanted_kills(&self) -> u8 {
+        KILLS - u8::from(self.timer.is_slow() && self.count >= KILLS.into())
     }
 
     /// The latest commit of this round.
@@ -89,8 +91,8 @@ impl Performer<'_, '_> {
             covered: 0,
             killed_at: Cell::new(None),
         };
-        let mut prompt_kills = 0;
-        while prompt_kills < rounds.wanted_kills() && self.has_next_round(&rounds) {
+        let evidence = &self.reference.kill_evidence;
+        while !evidence.get().is_worth(rounds.wanted_kills()) && self.has_next_round(&rounds) {
             // An application that waits for the response stays where it was when it committed.
             self.arm(&aimed, Fault::HoldAll).await?;
             let Some(commit) = self.await_commit(&mut rounds).await? else {
@@ -107,10 +109,12 @@ impl Performer<'_, '_> {
             if (is_target || !self.has_next_round(&rounds)) && self.run.application.is_running() {
                 let time = rounds.killed_at.take().unwrap_or_else(wall_ms);
                 self.kill_after(commit, time).await?;
-                prompt_kills += usize::from(time - commit.time <= self.time_in_hand() / 2);
-                if is_target && self.doubt.is_some() {
-                    self.doubt =
-                        (time - commit.time > self.time_in_hand()).then_some(Doubt::Overloaded);
+                if is_target {
+                    self.weigh(Kill {
+                        delay: time - commit.time,
+                        write_latency: rounds.latency.get().unwrap_or_default(),
+                        time_in_hand: self.time_in_hand(),
+                    });
                 }
             }
             (rounds.commits, rounds.covered) = (self.run.log.commits.len(), self.run.log.covered());
@@ -122,7 +126,18 @@ impl Performer<'_, '_> {
         Ok(())
     }
 
-    /// For how many ms after a commit the application is likely to have the same record in hand.
+    fn weigh(&mut self, kill: Kill) {
+        let evidence = self.reference.kill_evidence.get().with(kill);
+        self.reference.kill_evidence.set(evidence);
+        if evidence.is_worth(KILLS_FOR_PASS) {
+            self.doubt = None;
+        } else if evidence.has_late_kill {
+            self.doubt = Some(Doubt::Overloaded);
+        }
+    }
+
+    /// For how many ms after a commit's arrival the application may have the same record in hand. Half of a record's time
+    /// is left for delays that the drill cannot measure.
     fn time_in_hand(&self) -> i64 {
         let storing = self.reference.pace.timing.storing.as_millis() as i64;
         (storing / self.run.input.count() as i64 / 2).max(LEAST_IN_HAND_MS)

@@ -1,0 +1,87 @@
+//! Decides how much the kills at commits have shown, if they lost nothing. Times are in ms.
+//!
+//! An application that commits ahead of its work loses a record only if the kill comes before that record is stored.
+//! Nothing shows how far it had got, so any one kill may miss, and a late one probably does.
+
+/// The chance that even a prompt kill misses, because the record was nearly stored at the commit.
+const LEAST_CHANCE_TO_MISS: f64 = 0.25;
+/// A pass needs as much evidence as this many prompt kills give.
+pub(crate) const KILLS_FOR_PASS: u8 = 2;
+/// A write of input is two calls, each of which has a request and a response.
+const MESSAGES_PER_WRITE: i64 = 4;
+
+/// A kill at a commit that met work.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Kill {
+    /// From the commit's arrival at the broker to the kill.
+    pub(crate) delay: i64,
+    /// How long writes of input took. On a busy machine the commit is slow too, before anything shows it.
+    pub(crate) write_latency: i64,
+    /// For how long after a commit's arrival the application may have the same record in hand.
+    pub(crate) time_in_hand: i64,
+}
+
+impl Kill {
+    fn chance_to_miss(self) -> f64 {
+        let delay = self.delay.max(self.write_latency / MESSAGES_PER_WRITE);
+        (delay as f64 / self.time_in_hand as f64).clamp(LEAST_CHANCE_TO_MISS, 1.0)
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(crate) struct KillEvidence {
+    /// The number of prompt kills that are as likely to miss a loss as all the real ones together.
+    pub(crate) prompt_kills: f64,
+    pub(crate) has_late_kill: bool,
+}
+
+impl KillEvidence {
+    pub(crate) fn with(self, kill: Kill) -> Self {
+        let chance = kill.chance_to_miss();
+        Self {
+            prompt_kills: self.prompt_kills + chance.log(LEAST_CHANCE_TO_MISS),
+            has_late_kill: self.has_late_kill || chance > LEAST_CHANCE_TO_MISS,
+        }
+    }
+
+    pub(crate) fn is_worth(self, prompt_kills: u8) -> bool {
+        self.prompt_kills >= f64::from(prompt_kills)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How many equal kills it takes to pass, unless a hundred are too few.
+    fn kills_for_pass(delay: i64, write_latency: i64, time_in_hand: i64) -> Option<usize> {
+        let kill = Kill {
+            delay,
+            write_latency,
+            time_in_hand,
+        };
+        let mut evidence = KillEvidence::default();
+        (1..=100).find(|_| {
+            evidence = evidence.with(kill);
+            evidence.is_worth(KILLS_FOR_PASS)
+        })
+    }
+
+    #[test]
+    fn one_kill_is_no_pass_and_later_kills_take_more() {
+        let needed = [0, 6, 12, 18, 25, 49].map(|delay| kills_for_pass(delay, 0, 25));
+        assert_eq!(needed, [Some(2), Some(2), Some(4), Some(9), None, None]);
+    }
+
+    #[test]
+    fn a_kill_that_only_seems_prompt_on_a_busy_machine_shows_nothing() {
+        assert_eq!(kills_for_pass(3, 20, 25), Some(2));
+        assert_eq!(kills_for_pass(3, 320, 25), None);
+    }
+
+    #[test]
+    fn a_slow_application_can_pass_on_a_busy_machine() {
+        assert_eq!(kills_for_pass(50, 200, 200), Some(2));
+        assert_eq!(kills_for_pass(90, 320, 200), Some(4));
+    }
+}

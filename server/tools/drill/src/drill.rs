@@ -26,7 +26,7 @@ use crate::verdict::{Comparison, Course, Verdict};
 const JOBS_PER_CORE: usize = 8;
 /// How often the kills at commits are repeated if they have shown too little.
 const FURTHER_KILL_RUNS: usize = 3;
-/// The spread doubles after a run that has shown nothing. A longer flow meets fewer commits, but needs less precision.
+/// The spread doubles after a run that adds no evidence. A longer flow meets fewer commits, but needs less precision.
 const WIDEST_SPREAD: u8 = 4;
 
 /// One line on a terminal, which is rewritten as the drill goes on, and erased at its end.
@@ -167,15 +167,17 @@ async fn try_scenario(
         |first: &Result<(Row, bool)>| first.as_ref().is_ok_and(|(row, _)| row.verdict.is_broken());
     let (first, second) = join_unless(attempt(steps.to_vec()), second, is_broken).await;
     let (mut row, has_missed) = first?;
-    if matches!(steps, [Step::KillAtCommits { .. }]) && reference.has_timely_commit {
+    if matches!(steps, [Step::KillAtCommits { .. }]) {
         let (mut spread, mut earlier_kills) = (1, 0.0);
         for _ in 0..FURTHER_KILL_RUNS {
             let kills = reference.kill_evidence.get().prompt_kills;
-            if kills <= earlier_kills {
-                spread *= 2;
-            }
-            if !row.has_shown_nothing() || spread > WIDEST_SPREAD {
+            let has_added_evidence = kills > earlier_kills;
+            let may_widen = reference.has_timely_commit && spread < WIDEST_SPREAD;
+            if !row.has_shown_nothing() || !(has_added_evidence || may_widen) {
                 break;
+            }
+            if !has_added_evidence {
+                spread *= 2;
             }
             earlier_kills = kills;
             row = row.repeated(attempt(vec![Step::KillAtCommits { spread }]).await?.0);

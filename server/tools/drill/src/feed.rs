@@ -12,6 +12,8 @@ pub(crate) struct Feed<'a> {
     /// How many records of each topic have been written.
     written: Vec<usize>,
     pub(crate) parts: usize,
+    /// How many batches have been written. They are written one after another.
+    pub(crate) batches: i64,
     pub(crate) ends: Ends,
     /// Whether the remaining input goes to an added partition.
     pub(crate) has_new_partition: bool,
@@ -23,6 +25,7 @@ impl<'a> Feed<'a> {
             input,
             written: vec![0; input.0.len()],
             parts: 0,
+            batches: 0,
             ends: input.partitions().map(|partition| (partition, 0)).collect(),
             has_new_partition: false,
         }
@@ -73,6 +76,7 @@ impl<'a> Feed<'a> {
                 let end = self.ends.entry(partition.clone()).or_default();
                 cluster.produce(&partition, batch, *end).await?;
                 *end += count;
+                self.batches += 1;
             }
         }
         Ok(())

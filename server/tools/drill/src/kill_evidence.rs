@@ -7,45 +7,49 @@
 const LEAST_CHANCE_TO_MISS: f64 = 0.25;
 /// A pass needs as much evidence as this many prompt kills give.
 pub(crate) const KILLS_FOR_PASS: u8 = 2;
-/// A write of input is two calls, each of which has a request and a response.
-const MESSAGES_PER_WRITE: i64 = 4;
+/// Writing a batch takes two calls, each of which has a request and a response.
+const MESSAGES_PER_BATCH: i64 = 4;
 
 /// A kill at a commit that met work.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Kill {
     /// From the commit's arrival at the broker to the kill.
     pub(crate) delay: i64,
-    /// How long writes of input took. On a busy machine the commit is slow too, before anything shows it.
-    pub(crate) write_latency: i64,
+    /// How long it took to write one batch of input. On a busy machine the commit is slow too, before anything shows it.
+    pub(crate) batch_latency: i64,
     /// For how long after a commit's arrival the application may have the same record in hand.
     pub(crate) time_in_hand: i64,
 }
 
 impl Kill {
     fn chance_to_miss(self) -> f64 {
-        let delay = self.delay.max(self.write_latency / MESSAGES_PER_WRITE);
+        let delay = self.delay.max(self.batch_latency / MESSAGES_PER_BATCH);
         (delay as f64 / self.time_in_hand as f64).clamp(LEAST_CHANCE_TO_MISS, 1.0)
     }
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct KillEvidence {
     /// The number of prompt kills that are as likely to miss a loss as all the real ones together.
     pub(crate) prompt_kills: f64,
-    pub(crate) has_late_kill: bool,
+    pub(crate) kills: u32,
 }
 
 impl KillEvidence {
     pub(crate) fn with(self, kill: Kill) -> Self {
-        let chance = kill.chance_to_miss();
         Self {
-            prompt_kills: self.prompt_kills + chance.log(LEAST_CHANCE_TO_MISS),
-            has_late_kill: self.has_late_kill || chance > LEAST_CHANCE_TO_MISS,
+            prompt_kills: self.prompt_kills + kill.chance_to_miss().log(LEAST_CHANCE_TO_MISS),
+            kills: self.kills + 1,
         }
     }
 
     pub(crate) fn is_worth(self, prompt_kills: u8) -> bool {
         self.prompt_kills >= f64::from(prompt_kills)
+    }
+
+    /// Whether the delays have cost the kills more than half of their worth.
+    pub(crate) fn is_late(self) -> bool {
+        2.0 * self.prompt_kills < f64::from(self.kills)
     }
 }
 
@@ -54,10 +58,10 @@ mod tests {
     use super::*;
 
     /// How many equal kills it takes to pass, unless a hundred are too few.
-    fn kills_for_pass(delay: i64, write_latency: i64, time_in_hand: i64) -> Option<usize> {
+    fn kills_for_pass(delay: i64, batch_latency: i64, time_in_hand: i64) -> Option<usize> {
         let kill = Kill {
             delay,
-            write_latency,
+            batch_latency,
             time_in_hand,
         };
         let mut evidence = KillEvidence::default();
@@ -77,6 +81,22 @@ mod tests {
     fn a_kill_that_only_seems_prompt_on_a_busy_machine_shows_nothing() {
         assert_eq!(kills_for_pass(3, 20, 25), Some(2));
         assert_eq!(kills_for_pass(3, 320, 25), None);
+    }
+
+    #[test]
+    fn a_slight_delay_is_not_blamed_for_too_few_kills() {
+        let is_late = |delays: &[i64]| {
+            let kills = delays.iter().map(|&delay| Kill {
+                delay,
+                batch_latency: 0,
+                time_in_hand: 25,
+            });
+            kills
+                .fold(KillEvidence::default(), KillEvidence::with)
+                .is_late()
+        };
+        assert!(!is_late(&[]) && !is_late(&[7]) && !is_late(&[7, 24, 4]));
+        assert!(is_late(&[20]) && is_late(&[4, 30, 30]));
     }
 
     #[test]

@@ -11,12 +11,12 @@ use anyhow::Result;
 use crate::arguments::DrillArguments;
 use crate::commit_timer::CommitTimer;
 use crate::identity::{Field, stable_and_changing};
-use crate::input::{Input, PARTS, Record};
+use crate::input::{Input, PARTS, Record, share};
 use crate::kill_evidence::KillEvidence;
 use crate::pace::{CLIENT_INTERVAL, Pace, Timing, Yield};
 use crate::report::Row;
 use crate::requests::Habits;
-use crate::run::{Halt, MISSED, Run};
+use crate::run::{CHECK_INTERVAL, Halt, MISSED, Run};
 use crate::scenario::NO_FAULT;
 use crate::verdict::{
     Comparison, Course, Delivery, Evidence, Expected, Verdict, keys_in_one_partition, verdict,
@@ -33,6 +33,8 @@ pub(crate) struct Reference {
     pub(crate) has_input: bool,
     /// Knows nothing unless the commits are rare. Frequent ones follow the input, or are soon learnt.
     pub(crate) commit_timer: CommitTimer,
+    /// A low estimate of the time that the application takes to store a record.
+    pub(crate) time_for_record: Duration,
     /// Whether the application committed before it was shut down.
     pub(crate) has_timely_commit: bool,
     pub(crate) can_run_side_by_side: bool,
@@ -164,6 +166,13 @@ fn difference(first: &Sample, second: &Sample) -> String {
     )
 }
 
+/// Takes the `timing` of the second run, in which the first part of the input has borne one-off costs, such as connecting
+/// to a database.
+fn time_for_record(timing: Timing, input_records: usize) -> Duration {
+    let timed_records = share(input_records, 1..PARTS).len().max(1);
+    timing.storing.saturating_sub(CHECK_INTERVAL) / timed_records as u32
+}
+
 impl Reference {
     /// Makes the two runs. The inner error is the report's row if they give no reference.
     pub(crate) async fn take(
@@ -259,6 +268,7 @@ impl Reference {
             commit_timer: Some(commit_timer)
                 .filter(CommitTimer::is_slow)
                 .unwrap_or_default(),
+            time_for_record: time_for_record(second.timing, input.count()),
             has_timely_commit,
             can_run_side_by_side,
             has_strict_check,

@@ -22,7 +22,7 @@ use crate::story::Event;
 
 /// How often the output and the offsets are read when no request suggests a change.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// So many exits before the first fetch end a run.
 pub(crate) const FAILED_STARTS: usize = 5;
 /// After so many exits, new output is not progress: the application may repeat itself with each start.

@@ -19,7 +19,7 @@ use crate::requests::{Commit, Log};
 use crate::run::{Halt, Run};
 use crate::scenario::{Fault, Target};
 
-/// How many prompt kills a run aims for.
+/// The kills go on until they are worth this many prompt ones, counting those of earlier runs.
 const KILLS: u8 = KILLS_FOR_PASS + 1;
 /// Each application is taken to need at least twice this time for a record.
 const LEAST_IN_HAND_MS: i64 = 25;
@@ -46,6 +46,8 @@ struct Rounds {
     portions: RefCell<Vec<Portion>>,
     /// The time that the latest writes have taken, in ms.
     latency: Cell<Option<i64>>,
+    /// The same for each of their batches, of which every partition has its own.
+    batch_latency: Cell<Option<i64>>,
     /// The number of rounds whose commit had new offsets.
     count: usize,
     /// Whether input has flowed since the last of those.
@@ -74,6 +76,11 @@ impl Rounds {
     }
 }
 
+/// Moves an average halfway to the `latest` value.
+fn blend(average: &Cell<Option<i64>>, latest: i64) {
+    average.set(Some(average.get().unwrap_or(latest).midpoint(latest)));
+}
+
 impl Performer<'_, '_> {
     pub(super) async fn kill_at_commits(&mut self, spread: u8) -> Result<(), Halt> {
         let aimed = aim(Target::Work, self.reference)?;
@@ -85,6 +92,7 @@ impl Performer<'_, '_> {
             spread,
             portions: RefCell::default(),
             latency: Cell::new(None),
+            batch_latency: Cell::new(None),
             count: 0,
             has_flowed: false,
             commits: 0,
@@ -112,7 +120,7 @@ impl Performer<'_, '_> {
                 if is_target {
                     self.weigh(Kill {
                         delay: time - commit.time,
-                        write_latency: rounds.latency.get().unwrap_or_default(),
+                        batch_latency: rounds.batch_latency.get().unwrap_or_default(),
                         time_in_hand: self.time_in_hand(),
                     });
                 }
@@ -120,7 +128,8 @@ impl Performer<'_, '_> {
             (rounds.commits, rounds.covered) = (self.run.log.commits.len(), self.run.log.covered());
             self.release().await?;
         }
-        if self.doubt.is_some() && rounds.count > 1 && rounds.latency.get() > Some(SLOW_WRITE_MS) {
+        let has_missed_all = evidence.get().kills == 0 && rounds.count > 1;
+        if has_missed_all && rounds.latency.get() > Some(SLOW_WRITE_MS) {
             self.doubt = Some(Doubt::Overloaded);
         }
         Ok(())
@@ -129,18 +138,19 @@ impl Performer<'_, '_> {
     fn weigh(&mut self, kill: Kill) {
         let evidence = self.reference.kill_evidence.get().with(kill);
         self.reference.kill_evidence.set(evidence);
-        if evidence.is_worth(KILLS_FOR_PASS) {
-            self.doubt = None;
-        } else if evidence.has_late_kill {
-            self.doubt = Some(Doubt::Overloaded);
-        }
+        self.doubt = if evidence.is_worth(KILLS_FOR_PASS) {
+            None
+        } else if evidence.is_late() {
+            Some(Doubt::Overloaded)
+        } else {
+            Some(IDLE)
+        };
     }
 
     /// For how many ms after a commit's arrival the application may have the same record in hand. Half of a record's time
     /// is left for delays that the drill cannot measure.
     fn time_in_hand(&self) -> i64 {
-        let storing = self.reference.pace.timing.storing.as_millis() as i64;
-        (storing / self.run.input.count() as i64 / 2).max(LEAST_IN_HAND_MS)
+        (self.reference.time_for_record.as_millis() as i64 / 2).max(LEAST_IN_HAND_MS)
     }
 
     fn has_next_round(&self, rounds: &Rounds) -> bool {
@@ -228,7 +238,7 @@ impl Performer<'_, '_> {
                 if has_commit.get() || fed.spare() == 0 {
                     break;
                 }
-                let (began, start) = (wall_ms(), fed.count() as i64);
+                let (began, start, batches) = (wall_ms(), fed.count() as i64, fed.batches);
                 let end = start + size as i64;
                 rounds.portions.borrow_mut().push(Portion {
                     start,
@@ -240,8 +250,11 @@ impl Performer<'_, '_> {
                 if let Some(portion) = rounds.portions.borrow_mut().last_mut() {
                     (portion.end, portion.time) = (fed.count() as i64, Some(now));
                 }
-                let usual = rounds.latency.get().unwrap_or(now - began);
-                rounds.latency.set(Some(usual.midpoint(now - began)));
+                blend(&rounds.latency, now - began);
+                blend(
+                    &rounds.batch_latency,
+                    (now - began) / (fed.batches - batches).max(1),
+                );
             }
             written_at.set(Some(wall_ms()));
             anyhow::Ok(())

@@ -15,6 +15,7 @@ use crate::cause::History;
 use crate::child::until_dropped_have_ended;
 use crate::input::{Input, PARTS};
 use crate::judge::Judge;
+use crate::kill_evidence::KillEvidence;
 use crate::reference::{LEFT_OVER, Reference};
 use crate::report::{Report, Row};
 use crate::run::{Halt, MISSED, Run};
@@ -168,19 +169,19 @@ async fn try_scenario(
     let (first, second) = join_unless(attempt(steps.to_vec()), second, is_broken).await;
     let (mut row, has_missed) = first?;
     if matches!(steps, [Step::KillAtCommits { .. }]) {
-        let (mut spread, mut earlier_kills) = (1, 0.0);
+        let (mut spread, mut earlier) = (1, KillEvidence::default());
         for _ in 0..FURTHER_KILL_RUNS {
-            let kills = reference.kill_evidence.get().prompt_kills;
-            let has_added_evidence = kills > earlier_kills;
+            let evidence = reference.kill_evidence.get();
+            let has_met_work = evidence.kills > earlier.kills;
             let may_widen = reference.has_timely_commit && spread < WIDEST_SPREAD;
-            if !row.has_shown_nothing() || !(has_added_evidence || may_widen) {
+            if !row.has_shown_nothing() || !(has_met_work || may_widen) {
                 break;
             }
-            if !has_added_evidence {
+            if may_widen && evidence.prompt_kills <= earlier.prompt_kills {
                 spread *= 2;
             }
-            earlier_kills = kills;
-            row = row.repeated(attempt(vec![Step::KillAtCommits { spread }]).await?.0);
+            earlier = evidence;
+            row = attempt(vec![Step::KillAtCommits { spread }]).await?.0;
         }
     }
     if has_missed && row.verdict == Verdict::FaultNotReached && steps.contains(&Step::WarmUp) {

@@ -33,6 +33,8 @@ pub(crate) struct KillEvidence {
     /// The number of prompt kills that are as likely to miss a loss as all the real ones together.
     pub(crate) prompt_kills: f64,
     pub(crate) kills: u32,
+    /// Whether the input has been written too slowly to meet a commit.
+    pub(crate) has_slow_writes: bool,
 }
 
 impl KillEvidence {
@@ -40,6 +42,7 @@ impl KillEvidence {
         Self {
             prompt_kills: self.prompt_kills + kill.chance_to_miss().log(LEAST_CHANCE_TO_MISS),
             kills: self.kills + 1,
+            ..self
         }
     }
 
@@ -47,9 +50,12 @@ impl KillEvidence {
         self.prompt_kills >= f64::from(prompt_kills)
     }
 
-    /// Whether the delays have cost the kills more than half of their worth.
+    /// Whether delays have prevented all kills, or have cost them more than half of their worth.
     pub(crate) fn is_late(self) -> bool {
-        2.0 * self.prompt_kills < f64::from(self.kills)
+        match self.kills {
+            0 => self.has_slow_writes,
+            kills => 2.0 * self.prompt_kills < f64::from(kills),
+        }
     }
 }
 
@@ -97,6 +103,20 @@ mod tests {
         };
         assert!(!is_late(&[]) && !is_late(&[7]) && !is_late(&[7, 24, 4]));
         assert!(is_late(&[20]) && is_late(&[4, 30, 30]));
+    }
+
+    #[test]
+    fn slow_writes_are_blamed_only_while_no_kill_has_met_work() {
+        let missed = KillEvidence {
+            has_slow_writes: true,
+            ..KillEvidence::default()
+        };
+        let prompt = Kill {
+            delay: 2,
+            batch_latency: 8,
+            time_in_hand: 25,
+        };
+        assert!(missed.is_late() && !missed.with(prompt).is_late());
     }
 
     #[test]

@@ -167,9 +167,12 @@ fn difference(first: &Sample, second: &Sample) -> String {
 }
 
 /// Takes the `timing` of the second run, in which the first part of the input has borne one-off costs, such as connecting
-/// to a database.
+/// to a database. An input too small to have a first part gives no estimate.
 fn time_for_record(timing: Timing, input_records: usize) -> Duration {
-    let timed_records = share(input_records, 1..PARTS).len().max(1);
+    if share(input_records, 0..1).is_empty() {
+        return Duration::ZERO;
+    }
+    let timed_records = share(input_records, 1..PARTS).len();
     timing.storing.saturating_sub(CHECK_INTERVAL) / timed_records as u32
 }
 
@@ -357,4 +360,22 @@ async fn halted(run: &mut Run<'_>, halt: Halt) -> Box<Row> {
     let mut row = Row::of(&NO_FAULT, verdict, &Comparison::default(), Some(reason));
     row.explain(&NO_FAULT, run, 0, Comparison::default()).await;
     Box::new(row)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_for_a_record_leaves_out_the_first_part_and_the_wait_for_the_check() {
+        let millis = |storing, input_records| {
+            let timing = Timing {
+                storing: Duration::from_millis(storing),
+                ..Timing::default()
+            };
+            time_for_record(timing, input_records).as_millis()
+        };
+        assert_eq!(millis(6500, 20), 400);
+        assert_eq!([millis(400, 4), millis(3000, 3), millis(3000, 0)], [0; 3]);
+    }
 }

@@ -116,15 +116,6 @@ impl Row {
         self.verdict != Verdict::Passed && self.failure.is_none()
     }
 
-    /// The result after a further run. One that misses the fault does not show that the fault cannot happen.
-    pub(crate) fn repeated(self, next: Self) -> Self {
-        if next.verdict == Verdict::FaultNotReached {
-            self
-        } else {
-            next
-        }
-    }
-
     pub(crate) fn count_records(&mut self, run: &Run<'_>, found: &Comparison) {
         self.input_records = (!run.input.is_empty()).then(|| run.fed.count());
         self.output_records = (!run.arguments.output.is_empty()).then_some(found.count);
@@ -422,17 +413,6 @@ mod tests {
     fn other_passes_do_not_make_up_for_a_kill_that_came_too_late() {
         let (late, _) = crate::steps::Doubt::Overloaded.verdict();
         assert_eq!(report(&[Passed, Passed, late]).exit_code(), 2);
-    }
-
-    #[test]
-    fn a_run_that_misses_the_fault_does_not_make_up_for_a_late_kill() {
-        let row = |verdict| Row::of(&SCENARIOS[0], verdict, &Comparison::default(), None);
-        let (late, _) = crate::steps::Doubt::Overloaded.verdict();
-        for (next, result) in [(FaultNotReached, late), (Passed, Passed)] {
-            let repeated = row(late).repeated(row(next));
-            assert_eq!(repeated.verdict, result);
-            assert_eq!(repeated.has_shown_nothing(), result == late);
-        }
     }
 
     #[test]

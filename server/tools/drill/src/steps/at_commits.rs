@@ -32,7 +32,7 @@ const MARGIN_MS: i64 = 200;
 /// How often, and for how long after a flow, they are read if its commit is overdue, as after a slow batch.
 const OVERDUE_POLL: Duration = Duration::from_millis(8);
 const OVERDUE_MS: i64 = 2000;
-/// Writes that take longer cannot be timed to meet a commit.
+/// Batches that take longer to write cannot be timed to meet a commit.
 const SLOW_WRITE_MS: i64 = 100;
 /// How many polls a commit may take to be executed.
 const EXECUTION_POLLS: usize = 500;
@@ -86,7 +86,7 @@ impl Performer<'_, '_> {
         let aimed = aim(Target::Work, self.reference)?;
         self.commit_start().await?;
         self.run.begin().await?;
-        (self.mark, self.doubt) = (self.run.log.last, Some(IDLE));
+        self.mark = self.run.log.last;
         let mut rounds = Rounds {
             timer: self.reference.commit_timer.clone(),
             spread,
@@ -104,7 +104,8 @@ impl Performer<'_, '_> {
             // An application that waits for the response stays where it was when it committed.
             self.arm(&aimed, Fault::HoldAll).await?;
             let Some(commit) = self.await_commit(&mut rounds).await? else {
-                return self.release().await;
+                self.release().await?;
+                break;
             };
             let log = &self.run.log;
             rounds.timer.learn(log.recent_commits(), &log.first_times);
@@ -118,33 +119,28 @@ impl Performer<'_, '_> {
                 let time = rounds.killed_at.take().unwrap_or_else(wall_ms);
                 self.kill_after(commit, time).await?;
                 if is_target {
-                    self.weigh(Kill {
+                    let kill = Kill {
                         delay: time - commit.time,
                         batch_latency: rounds.batch_latency.get().unwrap_or_default(),
                         time_in_hand: self.time_in_hand(),
-                    });
+                    };
+                    evidence.set(evidence.get().with(kill));
                 }
             }
             (rounds.commits, rounds.covered) = (self.run.log.commits.len(), self.run.log.covered());
             self.release().await?;
         }
-        let has_missed_all = evidence.get().kills == 0 && rounds.count > 1;
-        if has_missed_all && rounds.latency.get() > Some(SLOW_WRITE_MS) {
-            self.doubt = Some(Doubt::Overloaded);
-        }
-        Ok(())
-    }
-
-    fn weigh(&mut self, kill: Kill) {
-        let evidence = self.reference.kill_evidence.get().with(kill);
-        self.reference.kill_evidence.set(evidence);
-        self.doubt = if evidence.is_worth(KILLS_FOR_PASS) {
-            None
-        } else if evidence.is_late() {
-            Some(Doubt::Overloaded)
+        let mut shown = evidence.get();
+        shown.has_slow_writes |=
+            rounds.count > 1 && rounds.batch_latency.get() > Some(SLOW_WRITE_MS);
+        evidence.set(shown);
+        let doubt = if shown.is_late() {
+            Doubt::Overloaded
         } else {
-            Some(IDLE)
+            IDLE
         };
+        self.doubt = (!shown.is_worth(KILLS_FOR_PASS)).then_some(doubt);
+        Ok(())
     }
 
     /// For how many ms after a commit's arrival the application may have the same record in hand. Half of a record's time

@@ -110,7 +110,7 @@ def member(bootstrap, topic, group, session_ms):
     consumer.subscribe([topic], listener=Listener(consumer))
     consumer.topics()  # Fetches metadata before the first join; see FINDINGS.md.
     while not select.select([sys.stdin], [], [], 0)[0]:
-        for records in consumer.poll(100).values():
+        for records in consumer.poll(1000).values():  # Short polls repeat joins; see FINDINGS.md.
             for record in records:
                 say(record=[record.partition, record.offset])
     consumer.close()

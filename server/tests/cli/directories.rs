@@ -270,3 +270,24 @@ fn links_stand_for_directories() {
     assert!(machine.has_folder(&format!("a/metadata-backup.1/{METADATA}"), ".log"));
     machine.assert_filled(&machine.start("log.dirs=a"));
 }
+
+#[test]
+fn startup_warns_only_of_foreign_and_stray_directories() {
+    let machine = Machine::new();
+    machine.start("log.dirs=a").stop();
+    has(machine.run("recover-metadata a"), "metadata-backup.1");
+    let stray = format!("orders-0.{:032}-stray", 7);
+    for name in ["lost+found", ".snapshot", "photos", &stray] {
+        fs::create_dir(machine.path("a").join(name)).expect("created");
+    }
+    let mut node = machine.start("log.dirs=a");
+    node.signal("TERM");
+    let (_, log) = node.wait();
+    let lines_with = |name| String::from_iter(log.lines().filter(|line| line.contains(name)));
+    for name in ["metadata-backup", "lost+found", ".snapshot"] {
+        assert_eq!(lines_with(name), "");
+    }
+    has(lines_with("photos"), "not a partition directory");
+    has(lines_with(&stray), "found a stray directory");
+    assert!(machine.has_folder("a", &stray));
+}

@@ -173,7 +173,13 @@ impl LogManager {
                     }
                 }
                 Some(DirName::Deleted) => log_dir.unlink_later(vec![entry.path()], 0),
-                Some(DirName::Future(_) | DirName::Moved(_)) => {}
+                Some(DirName::Future(_) | DirName::Moved(_) | DirName::Expected) => {}
+                Some(DirName::Stray) => {
+                    tracing::warn!(
+                        dir = %entry.path().display(),
+                        "found a stray directory; restore it, or delete it if its records are not needed"
+                    );
+                }
                 Some(DirName::Other) | None => {
                     tracing::warn!(
                         dir = %entry.path().display(),

@@ -20,12 +20,17 @@ pub(crate) enum DirName {
     Future(TopicPartition),
     /// What a partition left when it moved into the copy with these digits: `topic-0.<32 hex digits>-moved`.
     Moved(TopicPartition),
+    /// A log that was set aside, and waits for the operator: `topic-0.<32 hex digits>-stray`.
+    Stray,
+    /// No partition, but normal in a log directory: `lost+found`, a hidden folder, or the `metadata-backup.<number>` of
+    /// `recover-metadata`.
+    Expected,
     /// Anything else.
     Other,
 }
 
 /// Classifies the name of a folder in a log directory: a partition's `<topic>-<partition>`, one that ends in `-delete`,
-/// `-future` or `-moved`, or anything else.
+/// `-future`, `-moved` or `-stray`, another that is normal there, or anything else.
 pub(crate) fn parse_dir_name(name: &str) -> DirName {
     let with_suffix = || {
         let (rest, suffix) = name.rsplit_once('-')?;
@@ -33,13 +38,23 @@ pub(crate) fn parse_dir_name(name: &str) -> DirName {
         let is_unique = unique.len() == 32 && unique.bytes().all(|byte| byte.is_ascii_hexdigit());
         match is_unique.then_some(suffix)? {
             "delete" => Some(DirName::Deleted),
+            "stray" => Some(DirName::Stray),
             FUTURE => parse_partition(partition).map(DirName::Future),
             MOVED => parse_partition(partition).map(DirName::Moved),
             _ => None,
         }
     };
     let plain = parse_partition(name).map(DirName::Partition);
-    plain.or_else(with_suffix).unwrap_or(DirName::Other)
+    plain
+        .or_else(with_suffix)
+        .or_else(|| is_expected(name).then_some(DirName::Expected))
+        .unwrap_or(DirName::Other)
+}
+
+fn is_expected(name: &str) -> bool {
+    let backup_number = name.strip_prefix("metadata-backup.");
+    let is_backup = backup_number.is_some_and(|number| number.parse::<u32>().is_ok());
+    is_backup || name == "lost+found" || name.starts_with('.')
 }
 
 /// Parses `<topic>-<partition>`.
@@ -113,9 +128,25 @@ mod tests {
             "a-99999999999",
             "a-0-future",
             "a-+1",
-            "lost+found",
+            "metadata-backup.old",
         ] {
             assert_eq!(parse_dir_name(name), DirName::Other, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_topic_may_be_named_like_an_expected_folder() {
+        for name in ["metadata-backup.1", ".snapshot"] {
+            let partition = TopicPartition::new(name, 0);
+            let [deleted, stray] = [Removal::Deleted, Removal::Stray]
+                .map(|removal| unique_dir_name(&partition, removal));
+            assert_eq!(parse_dir_name(name), DirName::Expected);
+            assert_eq!(parse_dir_name(&deleted), DirName::Deleted);
+            assert_eq!(parse_dir_name(&stray), DirName::Stray);
+            assert_eq!(
+                parse_dir_name(&partition.to_string()),
+                DirName::Partition(partition)
+            );
         }
     }
 

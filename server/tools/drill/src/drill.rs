@@ -15,7 +15,7 @@ use crate::cause::History;
 use crate::child::until_dropped_have_ended;
 use crate::input::{Input, PARTS};
 use crate::judge::Judge;
-use crate::kill_evidence::KillEvidence;
+use crate::kill_evidence::Repeats;
 use crate::reference::{LEFT_OVER, Reference};
 use crate::report::{Report, Row};
 use crate::run::{Halt, MISSED, Run};
@@ -25,10 +25,6 @@ use crate::verdict::{Comparison, Course, Verdict};
 
 /// A run mostly waits. With two cores, all runs of a drill overlap.
 const JOBS_PER_CORE: usize = 8;
-/// How often the kills at commits are repeated if they have shown too little.
-const FURTHER_KILL_RUNS: usize = 3;
-/// The spread doubles after a run that adds no evidence. A longer flow meets fewer commits, but needs less precision.
-const WIDEST_SPREAD: u8 = 4;
 
 /// One line on a terminal, which is rewritten as the drill goes on, and erased at its end.
 struct Status;
@@ -169,18 +165,10 @@ async fn try_scenario(
     let (first, second) = join_unless(attempt(steps.to_vec()), second, is_broken).await;
     let (mut row, has_missed) = first?;
     if matches!(steps, [Step::KillAtCommits { .. }]) {
-        let (mut spread, mut earlier) = (1, KillEvidence::default());
-        for _ in 0..FURTHER_KILL_RUNS {
-            let evidence = reference.kill_evidence.get();
-            let has_met_work = evidence.kills > earlier.kills;
-            let may_widen = reference.has_timely_commit && spread < WIDEST_SPREAD;
-            if !row.has_shown_nothing() || !(has_met_work || may_widen) {
-                break;
-            }
-            if may_widen && evidence.prompt_kills <= earlier.prompt_kills {
-                spread *= 2;
-            }
-            earlier = evidence;
+        let mut repeats = Repeats::new(reference.has_timely_commit);
+        while row.has_shown_nothing()
+            && let Some(spread) = repeats.next_spread(reference.kill_evidence.get())
+        {
             row = attempt(vec![Step::KillAtCommits { spread }]).await?.0;
         }
     }

@@ -1,4 +1,4 @@
-//! Decides how much the kills at commits have shown, if they lost nothing. Times are in ms.
+//! Decides how much the kills at commits have shown if they lost nothing, and whether to repeat them. Times are in ms.
 //!
 //! An application that commits ahead of its work loses a record only if the kill comes before that record is stored.
 //! Nothing shows how far it had got, so any one kill may miss, and a late one probably does.
@@ -9,6 +9,10 @@ const LEAST_CHANCE_TO_MISS: f64 = 0.25;
 pub(crate) const KILLS_FOR_PASS: u8 = 2;
 /// Writing a batch takes two calls, each of which has a request and a response.
 const MESSAGES_PER_BATCH: i64 = 4;
+/// How often the kills at commits are repeated if they have shown too little.
+const FURTHER_KILL_RUNS: usize = 3;
+/// The limit up to which [`Repeats`] doubles the spread. A longer flow meets fewer commits, but needs less precision.
+const WIDEST_SPREAD: u8 = 4;
 
 /// A kill at a commit that met work.
 #[derive(Debug, Clone, Copy)]
@@ -59,6 +63,42 @@ impl KillEvidence {
     }
 }
 
+/// The further runs of a scenario whose kills have shown too little. The first run has a spread of 1.
+pub(crate) struct Repeats {
+    /// Whether the application commits before it is shut down. If not, a longer flow meets no commit either.
+    has_timely_commit: bool,
+    count: usize,
+    /// The spread of the latest run, and the evidence before it.
+    spread: u8,
+    earlier: KillEvidence,
+}
+
+impl Repeats {
+    pub(crate) fn new(has_timely_commit: bool) -> Self {
+        Self {
+            has_timely_commit,
+            count: 0,
+            spread: 1,
+            earlier: KillEvidence::default(),
+        }
+    }
+
+    /// The spread of the next run, given the `evidence` of all runs so far; `None` if no further run is worth making.
+    pub(crate) fn next_spread(&mut self, evidence: KillEvidence) -> Option<u8> {
+        let has_met_work = evidence.kills > self.earlier.kills;
+        let may_widen = self.has_timely_commit && self.spread < WIDEST_SPREAD;
+        if self.count == FURTHER_KILL_RUNS || !(has_met_work || may_widen) {
+            return None;
+        }
+        if may_widen && evidence.prompt_kills <= self.earlier.prompt_kills {
+            self.spread *= 2;
+        }
+        self.count += 1;
+        self.earlier = evidence;
+        Some(self.spread)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -75,6 +115,36 @@ mod tests {
             evidence = evidence.with(kill);
             evidence.is_worth(KILLS_FOR_PASS)
         })
+    }
+
+    /// The spreads of the further runs, if the runs make kills with these delays, one each, and then miss.
+    fn spreads(has_timely_commit: bool, delays: &[i64]) -> Vec<u8> {
+        let mut kills = delays.iter().map(|&delay| Kill {
+            delay,
+            batch_latency: 0,
+            time_in_hand: 25,
+        });
+        let (mut repeats, mut evidence) =
+            (Repeats::new(has_timely_commit), KillEvidence::default());
+        Vec::from_iter(std::iter::from_fn(|| {
+            evidence = kills.next().map_or(evidence, |kill| evidence.with(kill));
+            repeats.next_spread(evidence)
+        }))
+    }
+
+    #[test]
+    fn the_spread_doubles_only_after_a_run_that_adds_no_evidence() {
+        assert_eq!(spreads(true, &[]), [2, 4]);
+        assert_eq!(spreads(true, &[2]), [1, 2, 4]);
+        assert_eq!(spreads(true, &[30; 9]), [2, 4, 4]);
+        assert_eq!(spreads(true, &[20; 9]), [1, 1, 1]);
+    }
+
+    #[test]
+    fn without_timely_commits_only_a_run_that_met_work_is_repeated() {
+        assert!(spreads(false, &[]).is_empty());
+        assert_eq!(spreads(false, &[2]), [1]);
+        assert_eq!(spreads(false, &[30; 9]), [1, 1, 1]);
     }
 
     #[test]

@@ -1595,3 +1595,4 @@ const _: () = { fn f(x: Box<highwater_replication::state::truncation::Truncation
 use highwater_replication::state::truncation::truncation as _;
 const _: () = { fn f(a0: std::option::Option<highwater_replication::state::truncation::EpochEnd>, a1: &impl highwater_replication::state::truncation::FollowerLog) -> highwater_replication::state::truncation::Truncation { highwater_replication::state::truncation::truncation(a0, a1) } };
 const _: () = { fn f(x: Box<highwater_replication::cluster::ClusterImage>) -> Box<impl ?Sized + std::clone::Clone + std::cmp::PartialEq + std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin> { x } };
+const _: () = { fn f(x: Box<highwater_replication::cluster::unclean_recovery::UncleanRecovery>) -> Box<impl ?Sized + std::clone::Clone + std::default::Default + std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin> { x } };

@@ -179,8 +179,15 @@ impl Group {
         self.tell(name, "resume", "");
     }
 
-    /// SIGSTOP to the process of a member that is alone in it.
+    /// SIGSTOP to the process of a member that is alone in it, once it has read from each of its partitions. Java's
+    /// `poll` throws if the member is removed from the group before it has fetched its offsets.
+    #[track_caller]
     pub fn pause(&mut self, name: &str) {
+        self.wait(|group| {
+            let unread = &group.history.member(name).unread;
+            ensure!(unread.is_empty(), "{name} reads nothing from {unread:?}");
+            Ok(())
+        });
         self.set_hanging(name, true);
         self.signal(name, Signal::STOP);
     }

@@ -11,6 +11,8 @@ pub type Partition = (String, i32);
 pub(super) struct Member {
     /// With the highest commit that was acknowledged when it got each.
     owned: BTreeMap<Partition, i64>,
+    /// Those of its partitions from which it has read nothing since it got them.
+    pub(super) unread: BTreeSet<Partition>,
     /// It may lose its partitions without knowing: it hangs, or has crashed.
     may_hang: bool,
     /// It may tell the coordinator that it has nothing while it takes up its first partitions.
@@ -58,6 +60,7 @@ impl History {
                 let member = self.member(name);
                 member.has_left = true;
                 member.owned.clear();
+                member.unread.clear();
                 return Ok(());
             }
             [name, "failed", ..] => bail!("{name} has failed"),
@@ -72,6 +75,7 @@ impl History {
                 let member = self.member(name);
                 member.changes += 1;
                 member.owned.remove(&partition);
+                member.unread.remove(&partition);
             }
             ("read", [offset, value]) => self.read(name, partition, offset.parse()?, value)?,
             ("committed", [offset]) => {
@@ -94,6 +98,7 @@ impl History {
         let committed = self.committed.get(&partition).copied().unwrap_or(0);
         let member = self.member(name);
         member.changes += 1;
+        member.unread.insert(partition.clone());
         member.owned.entry(partition).or_insert(committed);
         Ok(())
     }
@@ -107,6 +112,7 @@ impl History {
                 .context("it is not the owner")?;
             ensure!(offset >= *committed, "the commit of {committed} is lost");
         }
+        member.unread.remove(&partition);
         let values = self.read.entry(partition).or_default();
         values.insert(offset, value.to_owned());
         Ok(())
@@ -159,6 +165,18 @@ mod tests {
         };
         assert_eq!(begins_at(5), None);
         assert_eq!(begins_at(4).unwrap(), "the commit of 5 is lost");
+    }
+
+    #[test]
+    fn a_partition_is_unread_until_its_new_owner_reads_or_releases_it() {
+        let mut history = History::default();
+        let before = "a assigned t 0, a read t 0 0 v, a released t 0";
+        let after =
+            "b assigned t 0, b assigned t 1, b assigned t 2, b read t 1 0 v, b released t 2";
+        for line in before.split(", ").chain(after.split(", ")) {
+            history.add(line).unwrap();
+        }
+        assert_eq!(history.member("b").unread, [("t".to_owned(), 0)].into());
     }
 
     #[test]

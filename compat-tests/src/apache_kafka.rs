@@ -184,14 +184,13 @@ fn formatted(features: &BTreeMap<String, i16>) -> Result<PathBuf> {
         &format!("apache-kafka-{VERSION}-formatted{suffix}"),
         |folder| {
             let properties = folder.join("format.properties");
-            let text = format!(
-                "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:1\n\
-             listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:1\ncontroller.listener.names=CONTROLLER\n\
-             log.dirs={}\n",
-                folder.join("data").display()
-            );
+            // Kafka reads this file as Latin-1, so it could not name a folder with other letters.
+            let text = "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:1\n\
+                listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:1\ncontroller.listener.names=CONTROLLER\n\
+                log.dirs=data\n";
             fs::write(&properties, text)?;
             run(quick_java(256)
+                .current_dir(folder)
                 .args(["-cp", &class_path()?])
                 .args(["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c"])
                 .arg(&properties)

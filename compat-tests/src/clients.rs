@@ -7,6 +7,7 @@ use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result, bail};
+use tempfile::TempDir;
 
 use crate::apache_kafka;
 use crate::cache::{client_sources, copy_folder, digest, get_or_install, run};
@@ -326,8 +327,15 @@ fn rust(sources: &Path) -> Result<PathBuf> {
     ]
     .map(|file| sources.join(file));
     // librdkafka is slow to build: its build folder stays when only the program changes.
-    let build = get_or_install(&keyed("rdkafka-build", &files[1..2])?, |_| Ok(()))?;
+    let kept = get_or_install(&keyed("rdkafka-build", &files[1..2])?, |_| Ok(()))?;
     let folder = get_or_install(&keyed("rdkafka", &files)?, |folder| {
+        let temporary;
+        let build = if suits_configure(&kept) {
+            &kept
+        } else {
+            temporary = folder_for_configure()?;
+            temporary.path()
+        };
         let copy = folder.join("sources");
         copy_folder(sources, &copy)?;
         run(crate::highwater::cargo()
@@ -336,10 +344,25 @@ fn rust(sources: &Path) -> Result<PathBuf> {
             // Optimized, librdkafka and zstd take minutes to compile.
             .envs([("CFLAGS", "-O0 -g0"), ("CARGO_PROFILE_DEV_DEBUG", "0")])
             .args(["build", "--locked", "--quiet", "--target-dir"])
-            .arg(&build)
+            .arg(build)
             .current_dir(&copy))?;
         fs::copy(build.join("debug/compat-rdkafka"), folder.join("client"))?;
         Ok(())
     })?;
     Ok(folder.join("client"))
+}
+
+/// librdkafka's `configure` gives the path of its folder to the shell without quotes.
+fn suits_configure(folder: &Path) -> bool {
+    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-".contains(letter);
+    let resolved = folder.canonicalize();
+    resolved.is_ok_and(|path| path.to_string_lossy().chars().all(is_plain))
+}
+
+fn folder_for_configure() -> Result<TempDir> {
+    let parent = [std::env::temp_dir(), "/tmp".into()]
+        .into_iter()
+        .find(|parent| suits_configure(parent))
+        .context("librdkafka builds only in a path without spaces: set TMPDIR to one")?;
+    Ok(TempDir::with_prefix_in("highwater-rdkafka-", parent)?)
 }

@@ -35,7 +35,7 @@ pub use batches::Batches;
 pub use builder::RecordBatchBuilder;
 pub use codec::{
     Compression, CompressionCodec, DecompressLimits, EXPENSIVE_COST, EXTREME_COST, decoder_memory,
-    decoder_waits, limit_decoders,
+    decoder_starts, decoder_waits, limit_decoders,
 };
 pub use control::{ControlRecord, EndTransactionMarker};
 pub use cost::{Effort, inflating_cost};

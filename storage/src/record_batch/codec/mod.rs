@@ -8,6 +8,7 @@ mod zstd;
 
 use std::io::{self, Read};
 use std::str::FromStr;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 pub use self::gate::{EXPENSIVE_COST, EXTREME_COST, decoder_memory, decoder_waits, limit_decoders};
 pub(crate) use self::gate::{Lane, Turn};
@@ -141,6 +142,14 @@ impl Default for DecompressLimits {
     }
 }
 
+static DECODER_STARTS: AtomicU64 = AtomicU64::new(0);
+
+/// How many payloads this process has begun to decompress so far.
+#[doc(hidden)]
+pub fn decoder_starts() -> u64 {
+    DECODER_STARTS.load(Ordering::Relaxed)
+}
+
 /// Decompresses one payload as a stream, and fails once the output exceeds its limit.
 pub(crate) struct Inflater<'a> {
     codec: Compression,
@@ -166,6 +175,7 @@ impl<'a> Inflater<'a> {
         payload: &'a [u8],
         limits: DecompressLimits,
     ) -> Result<Self, BatchError> {
+        DECODER_STARTS.fetch_add(1, Ordering::Relaxed);
         let bytes = decoder_bytes(codec, payload);
         let turn = Turn::is_needed(bytes).then(|| {
             let is_slow = size_bound(codec, payload) > EXPENSIVE_COST;

@@ -184,13 +184,14 @@ fn formatted(features: &BTreeMap<String, i16>) -> Result<PathBuf> {
         &format!("apache-kafka-{VERSION}-formatted{suffix}"),
         |folder| {
             let properties = folder.join("format.properties");
-            // Kafka reads this file as Latin-1, so it could not name a folder with other letters.
-            let text = "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:1\n\
-                listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:1\ncontroller.listener.names=CONTROLLER\n\
-                log.dirs=data\n";
-            fs::write(&properties, text)?;
+            let text = format!(
+                "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:1\n\
+             listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:1\ncontroller.listener.names=CONTROLLER\n\
+             log.dirs={}\n",
+                folder.join("data").display()
+            );
+            fs::write(&properties, escape_non_ascii(&text))?;
             run(quick_java(256)
-                .current_dir(folder)
                 .args(["-cp", &class_path()?])
                 .args(["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c"])
                 .arg(&properties)
@@ -198,6 +199,16 @@ fn formatted(features: &BTreeMap<String, i16>) -> Result<PathBuf> {
             Ok(())
         },
     )
+}
+
+/// `text` for a file of properties, which Kafka reads as Latin-1.
+#[must_use]
+pub fn escape_non_ascii(text: &str) -> String {
+    let escape = |unit: u16| match u8::try_from(unit) {
+        Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    };
+    text.encode_utf16().map(escape).collect()
 }
 
 /// What the storage tool writes for a node and a directory of its own.
@@ -238,7 +249,7 @@ pub(crate) fn command(
         .iter()
         .map(|(key, value)| format!("{key}={value}\n"))
         .collect();
-    fs::write(&file, text)?;
+    fs::write(&file, escape_non_ascii(&text))?;
     let mut command = match start {
         JvmStart::Quick => java(heap_mib, &[])?,
         JvmStart::LoadClasses => {

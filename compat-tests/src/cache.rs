@@ -18,7 +18,7 @@ pub fn directory() -> Result<PathBuf> {
             .map(PathBuf::from)
     };
     if let Some(directory) = set("HIGHWATER_COMPAT_CACHE") {
-        return Ok(std::path::absolute(directory)?);
+        return Ok(directory);
     }
     let base = set("XDG_CACHE_HOME")
         .or_else(|| set("HOME").map(|home| home.join(".cache")))

@@ -71,7 +71,7 @@ const AS_ADMIN: &str =
 const SECURED_CLUSTER: &str = r#"
     ^C
     highwater certs three $(for n in 1 2 3; do echo --host kafka$n.example.org,127.0.0.$n; done)
-    sed -n '/^## Secure a cluster/,/^super.users/p' $DOCS/security.md | sed -E '1,/^```/d; s|certs/|three/|
+    sed -n '/^## Secure a cluster/,/^super.users/p' "$DOCS/security.md" | sed -E '1,/^```/d; s|certs/|three/|
       s/kafka(.)\.example\.org:/127.0.0.\1:/g; s/:909[2]/:9092/g; s/:909[3]/:9093/g; s/:909[4]/:9094/g
       s|://:|://127.0.0.1:|g; s/^log.dirs=.*/log.dirs=node1/' >server.properties
     echo 'SCRAM-SHA-256=[name=admin,password=secret]' >first-users
@@ -85,7 +85,7 @@ const SECURED_CLUSTER: &str = r#"
 
 /// The short forms of the tools go to this address by themselves, but a test has other ports.
 const DEFAULT_BROKER: &str = "--bootstrap-server 127.0.0.1:9092";
-pub(crate) const IN_CLONE: &str = "ln -s $DOCS/../examples .";
+pub(crate) const IN_CLONE: &str = r#"ln -s "$DOCS/../examples" ."#;
 const NO_BROWSER: &str = "--no-open";
 
 /// The notes of the examples that are run.

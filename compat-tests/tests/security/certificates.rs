@@ -293,9 +293,11 @@ fn what_java_accepts_is_accepted_and_nothing_that_it_refuses() {
 #[test]
 fn java_s_default_trust_store_counts_where_the_settings_name_none() {
     let folder = Folder(tempfile::tempdir().unwrap());
+    // KAFKA_OPTS is split at spaces, which the path of the cache may have.
+    let store = folder.path("ca.p12");
+    fs::copy(path("ca.p12"), &store).unwrap();
     let trusting = format!(
-        "-Djavax.net.ssl.trustStore={} -Djavax.net.ssl.trustStorePassword={STORE_PASSWORD}",
-        path("ca.p12")
+        "-Djavax.net.ssl.trustStore={store} -Djavax.net.ssl.trustStorePassword={STORE_PASSWORD}"
     );
     let [plain, secure] = [(); 2].map(|()| format!("127.0.0.1:{}", free_port().unwrap()));
     let options = BrokerOptions::new()

@@ -4,6 +4,7 @@ use std::io::Write as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use compat_tests::apache_kafka::escape_non_ascii;
 use compat_tests::clients::Client;
 use compat_tests::raw::code;
 use compat_tests::security::stores::{STORE_PASSWORD, path};
@@ -121,7 +122,8 @@ fn producer_and_consumer_report_that_their_quotas_throttle_them() {
 
 fn client_settings(user: &str, password: &str) -> NamedTempFile {
     let mut file = NamedTempFile::new().unwrap();
-    let (module, trusted) = (Mechanism::Scram512.login_module(), path("ca.p12"));
+    let module = Mechanism::Scram512.login_module();
+    let trusted = escape_non_ascii(&path("ca.p12"));
     write!(
         file,
         "security.protocol=SASL_SSL\nssl.truststore.location={trusted}\nssl.truststore.password={STORE_PASSWORD}\n\

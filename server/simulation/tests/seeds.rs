@@ -10,12 +10,21 @@ fn simulation(arguments: &[&str]) -> Output {
     command.args(arguments).output().expect("it starts")
 }
 
-#[test]
-fn no_seed_breaks_an_invariant() {
-    let output = simulation(&["--seeds", "12"]);
+fn assert_seeds_pass(seeds: &str, options: &[&str]) {
+    let output = simulation(&[&["--seeds", seeds], options].concat());
     let summary = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{summary}");
-    assert!(summary.contains("Seeds: 12 in"), "{summary}");
+    assert!(summary.contains(&format!("Seeds: {seeds} in")), "{summary}");
+}
+
+#[test]
+fn no_seed_breaks_an_invariant() {
+    assert_seeds_pass("12", &[]);
+}
+
+#[test]
+fn only_librdkafka_waits_for_a_failover_and_is_told_of_the_dead_leader() {
+    assert_seeds_pass("4", &["--event=failover"]);
 }
 
 #[test]

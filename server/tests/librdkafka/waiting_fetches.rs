@@ -21,7 +21,7 @@ use super::*;
 
 pub(crate) const AN_HOUR_MS: i32 = 3_600_000;
 pub(crate) const LIBRDKAFKA: &str = "librdkafka";
-pub(crate) const JAVA: &str = "apache-kafka-java";
+const JAVA: &str = "apache-kafka-java";
 
 /// A connection whose client has named its `software`.
 pub(crate) fn connect_as(software: &str, address: SocketAddr) -> Connection {
@@ -44,7 +44,7 @@ pub(crate) fn is_unanswered(connection: &Connection) -> bool {
     is_silent
 }
 
-pub(crate) fn one_record(topic: &str, partition: i32) -> ProduceRequest {
+fn one_record(topic: &str, partition: i32) -> ProduceRequest {
     produce_request(topic, vec![(partition, raw::Batch::of_size(200).encode())])
 }
 

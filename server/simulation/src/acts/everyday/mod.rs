@@ -1,9 +1,10 @@
 //! What some seeds play in place of load and faults: one event of a cluster's ordinary life, with the shipped
-//! settings, beside a bystander whose writes have to go on.
+//! settings, mostly beside a bystander whose writes have to go on.
 
 mod bystander;
 mod catch_up;
 mod disks;
+mod failover;
 mod reassignment;
 
 use std::fmt;
@@ -40,6 +41,8 @@ pub(crate) enum Event {
     Truncation,
     /// Partitions with fewer replicas than min.insync.replicas move to other brokers
     Reassignment,
+    /// A leader dies while librdkafka and other clients ask for metadata
+    Failover,
 }
 
 impl Event {
@@ -77,6 +80,7 @@ pub(crate) fn play(cluster: &Cluster, event: Event, rng: &mut Rng) {
         Event::CatchUpBySnapshot => catch_up::by_snapshot(cluster, rng),
         Event::Truncation => disks::truncation(cluster, rng),
         Event::Reassignment => reassignment::below_min_isr(cluster, rng),
+        Event::Failover => failover::tell_librdkafka(cluster, rng),
     }
     cluster.wait_until_whole();
 }
@@ -121,9 +125,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_event_has_its_turn_within_77_seeds() {
+    fn each_event_has_its_turn_within_88_seeds() {
         assert_eq!(
-            Vec::from_iter((0..77).filter_map(Event::of_seed)),
+            Vec::from_iter((0..88).filter_map(Event::of_seed)),
             Event::value_variants()
         );
     }

@@ -14,7 +14,7 @@ mod wakeups;
 mod wire;
 
 use highwater_host::system::ProcessStats;
-use highwater_storage::record_batch::Compression;
+use highwater_storage::record_batch::{Compression, decoder_starts};
 use test_kit::wait::until_ok;
 use wire::Exchange;
 
@@ -63,14 +63,18 @@ const REPLICATED_PRODUCE: Cost = Cost {
     cpu: 33.0,
 };
 
-/// The budgets of copies and CPU for batches of small JSON records. The bare server does not decompress, and a debug
-/// build does not optimise most codecs. It takes about a third of these CPU budgets, and 0.7 copies less.
-const JSON_BUDGETS: [(Compression, f64, f64); 5] = [
-    (Compression::None, 1.7, 12.0),
-    (Compression::Gzip, 1.1, 160.0),
-    (Compression::Snappy, 1.1, 90.0),
-    (Compression::Lz4, 2.3, 100.0),
-    (Compression::Zstd, 0.9, 120.0),
+/// For batches of small JSON records without compression, of which the bare server reads no record.
+const JSON: Cost = Cost {
+    allocations: JSON_ALLOCATIONS,
+    cpu: 12.0,
+    ..PRODUCE
+};
+/// The budgets of copies for the same batches with compression. A debug build makes 0.7 copies less.
+const CODEC_COPIES: [(Compression, f64); 4] = [
+    (Compression::Gzip, 1.1),
+    (Compression::Snappy, 1.1),
+    (Compression::Lz4, 2.3),
+    (Compression::Zstd, 0.9),
 ];
 /// A decoder adds a few allocations to a batch. One for each record would add 150.
 const JSON_ALLOCATIONS: f64 = 18.0;
@@ -137,6 +141,23 @@ fn check(name: &str, mut exchanges: [Exchange; 2], budget: &Cost) {
     );
 }
 
+/// An unoptimised codec takes so much CPU time that it hides all other work, so the passes over a batch are counted.
+fn check_codec(codec: Compression, mut exchanges: [Exchange; 2], copies: f64) {
+    let name = codec.name();
+    for exchange in &mut exchanges {
+        let before = decoder_starts();
+        round(exchange);
+        let passes = decoder_starts() - before;
+        assert_eq!(passes, REQUESTS as u64, "{name}: one pass for each batch");
+    }
+    let budget = Cost {
+        copies,
+        cpu: f64::INFINITY,
+        ..JSON
+    };
+    check(name, exchanges, &budget);
+}
+
 /// A replicated write costs about the same beside many partitions to which nobody writes.
 fn check_idle_partitions(address: &str) {
     let mut small = wire::produce(address, "small", SMALL_BYTES);
@@ -175,16 +196,14 @@ fn requests_stay_within_their_budgets() {
         check("produce", produce(address, 1), &PRODUCE);
         let fetches = topics.map(|(topic, bytes)| wire::fetch(address, topic, bytes));
         check("fetch", fetches, &FETCH);
-        for (codec, copies, cpu) in JSON_BUDGETS {
-            let batches = [("small", JAVA_BATCH_BYTES), ("large", LARGE_BYTES)]
-                .map(|(topic, bytes)| wire::produce_json(address, topic, bytes, codec));
-            let budget = Cost {
-                allocations: JSON_ALLOCATIONS,
-                wakeups: PRODUCE.wakeups,
-                copies,
-                cpu,
-            };
-            check(codec.name(), batches, &budget);
+        let json = |codec| {
+            [("small", JAVA_BATCH_BYTES), ("large", LARGE_BYTES)]
+                .map(|(topic, bytes)| wire::produce_json(address, topic, bytes, codec))
+        };
+        check("JSON", json(Compression::None), &JSON);
+        assert_eq!(decoder_starts(), 0);
+        for (codec, copies) in CODEC_COPIES {
+            check_codec(codec, json(codec), copies);
         }
     });
     brokers::with(3, |address| {

@@ -11,6 +11,16 @@ use crate::security::Access;
 /// Id of the first node that is a controller alone; brokers count from 1.
 const FIRST_CONTROLLER: i32 = 3001;
 
+/// What [`ClusterOptions::new`] has in place of the shipped time-outs.
+const TEST_TIMEOUTS: [(&str, &str); 5] = [
+    ("broker.heartbeat.interval.ms", "500"),
+    ("broker.session.timeout.ms", "6000"),
+    ("replica.lag.time.max.ms", "4000"),
+    // A controller that gets no processor for a second or two is not to lose its place.
+    ("controller.quorum.election.timeout.ms", "3000"),
+    ("controller.quorum.fetch.timeout.ms", "6000"),
+];
+
 /// Which nodes there are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
@@ -90,12 +100,6 @@ impl ClusterOptions {
             ("share.coordinator.state.topic.num.partitions", "3"),
             ("share.coordinator.state.topic.min.isr", "2"),
             ("group.initial.rebalance.delay.ms", "0"),
-            ("broker.heartbeat.interval.ms", "500"),
-            ("broker.session.timeout.ms", "6000"),
-            ("replica.lag.time.max.ms", "4000"),
-            // A controller that gets no processor for a second or two is not to lose its place.
-            ("controller.quorum.election.timeout.ms", "3000"),
-            ("controller.quorum.fetch.timeout.ms", "6000"),
             // Three JVMs that start on two busy cores take their time.
             ("initial.broker.registration.timeout.ms", "240000"),
             // Apache Kafka takes this memory at its start, and the heap is small.
@@ -103,9 +107,9 @@ impl ClusterOptions {
         ];
         Self {
             shape: Shape::Combined(3),
-            properties: properties
+            properties: (properties.into_iter().chain(TEST_TIMEOUTS))
                 .map(|(key, value)| (key.to_owned(), value.to_owned()))
-                .into(),
+                .collect(),
             node_properties: BTreeMap::new(),
             preludes: BTreeMap::new(),
             kinds: BTreeMap::new(),
@@ -128,6 +132,12 @@ impl ClusterOptions {
             properties: BTreeMap::new(),
             ..Self::new()
         }
+    }
+
+    /// Leaves heartbeats, sessions, the lag of replicas and the quorum's time-outs to their defaults.
+    #[must_use]
+    pub fn with_shipped_timeouts(self) -> Self {
+        (TEST_TIMEOUTS.iter()).fold(self, |options, (key, _)| options.unset(key))
     }
 
     /// Other nodes than three combined ones.

@@ -21,6 +21,13 @@ fn healthy(cluster: &Cluster) {
     cluster.create_topic(TOPIC, &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]], MIN_ISR);
 }
 
+/// Runs `test` with the short time-outs of the tests, and then with the shipped ones.
+fn with_both_timeouts(options: &ClusterOptions, test: impl Fn(&mut Cluster)) {
+    for_each_cluster(options, &test);
+    eprintln!("with the shipped time-outs:");
+    for_each_cluster(&options.clone().with_shipped_timeouts(), &test);
+}
+
 #[test]
 fn slow_follower_leaves_the_isr_and_returns_when_it_has_caught_up() {
     // Small pieces, so that a slow follower gets one within its time-outs.
@@ -66,7 +73,7 @@ fn slow_follower_leaves_the_isr_and_returns_when_it_has_caught_up() {
 #[test]
 fn crashed_leader_is_replaced_returns_by_leader_epoch_and_leads_again_by_preferred_election() {
     let options = ClusterOptions::new().with_controller_apart().with_network();
-    for_each_cluster(&options, |cluster| {
+    with_both_timeouts(&options, |cluster| {
         healthy(cluster);
         let mut first = cluster.connect(1).unwrap();
         for value in ["a", "b", "c"] {
@@ -146,7 +153,7 @@ fn crashed_leader_is_replaced_returns_by_leader_epoch_and_leads_again_by_preferr
 
 #[test]
 fn producer_goes_on_through_the_crash_of_the_leader_and_its_return() {
-    for_each_cluster(&ClusterOptions::new(), |cluster| {
+    with_both_timeouts(&ClusterOptions::new(), |cluster| {
         healthy(cluster);
         let producer = Background::start(cluster, TOPIC, 0, 100, 20);
         producer.wait_for_more(20);
@@ -171,7 +178,7 @@ fn producer_goes_on_through_the_crash_of_the_leader_and_its_return() {
 #[test]
 fn follower_without_a_way_to_its_leader_leaves_the_isr_and_nobody_is_fenced() {
     let options = ClusterOptions::new().with_controller_apart().with_network();
-    for_each_cluster(&options, |cluster| {
+    with_both_timeouts(&options, |cluster| {
         healthy(cluster);
         cluster.network().unwrap().cut(1, 2);
         // A follower that has all that its leader has is in sync however long it is silent.
@@ -192,7 +199,7 @@ fn follower_without_a_way_to_its_leader_leaves_the_isr_and_nobody_is_fenced() {
 #[test]
 fn isolated_leader_acknowledges_nothing_and_drops_its_tail_when_the_network_heals() {
     let options = ClusterOptions::new().with_controller_apart().with_network();
-    for_each_cluster(&options, |cluster| {
+    with_both_timeouts(&options, |cluster| {
         healthy(cluster);
         let mut first = cluster.connect(1).unwrap();
         assert_eq!(produce_all(&mut first, TOPIC, "kept"), 0);
@@ -247,7 +254,7 @@ fn isolated_leader_acknowledges_nothing_and_drops_its_tail_when_the_network_heal
 
 #[test]
 fn producer_is_told_not_enough_replicas_until_the_followers_are_back() {
-    for_each_cluster(&ClusterOptions::new().with_controller_apart(), |cluster| {
+    with_both_timeouts(&ClusterOptions::new().with_controller_apart(), |cluster| {
         cluster.create_topic(TOPIC, &[&[1, 2, 3]], MIN_ISR);
         let steady = burst(cluster, TOPIC, 50, 60_000);
         assert_eq!((steady.ok, steady.failed), (50, 0), "{steady:?}");

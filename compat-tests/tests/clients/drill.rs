@@ -1,15 +1,16 @@
-//! `highwater drill` passes correct applications on other clients than librdkafka, with the clients' default timeouts.
+//! `highwater drill` passes correct applications on other clients than librdkafka, with the clients' default timeouts,
+//! and finds the bug of the README's example. `relay_drills` has the other tests with confluent-kafka.
 
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
 
+use compat_tests::cache::workspace_root;
 use compat_tests::clients::{Client, streams_relay};
 use compat_tests::highwater;
 use serde_json::json;
 
+use crate::drill_room::Room;
+
 fn assert_passes(guarantee: &str, relay: anyhow::Result<Command>) {
-    // A drill runs several instances of its application at once.
-    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let relay = relay.unwrap_or_else(|error| panic!("{error:#}"));
     let folder = tempfile::tempdir().unwrap();
     let record = |n| {
@@ -24,8 +25,8 @@ fn assert_passes(guarantee: &str, relay: anyhow::Result<Command>) {
     )
     .unwrap();
 
-    let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-    let output = Command::new(highwater::binary().unwrap())
+    let mut drill = Command::new(highwater::binary().unwrap());
+    drill
         .args(["drill", "--input", "in=in.jsonl", "--output", "out"])
         .args(["--expect", guarantee, "--"])
         .arg(relay.get_program())
@@ -36,9 +37,9 @@ fn assert_passes(guarantee: &str, relay: anyhow::Result<Command>) {
                 .filter_map(|(key, value)| Some((key, value?))),
         )
         .current_dir(folder.path())
-        .stdin(Stdio::null())
-        .output()
-        .unwrap();
+        .stdin(Stdio::null());
+    let _room = Room::wait_for(&drill);
+    let output = drill.output().unwrap();
     assert_eq!(
         output.status.code(),
         Some(0),
@@ -66,4 +67,34 @@ fn a_relay_on_franz_go_passes() {
 #[test]
 fn a_relay_on_kafkajs_passes() {
     assert_passes("at-least-once", Client::KafkaJs.relay_command());
+}
+
+#[test]
+fn the_example_with_confluent_kafka_fails_as_the_manual_says() {
+    let arguments = "drill --input orders=orders.jsonl --output invoices --expect at-least-once --scenario final-error";
+    let python = Client::ConfluentKafka.command().unwrap();
+    let mut drill = Command::new(highwater::binary().unwrap());
+    drill.args(arguments.split(' ')).arg("--");
+    drill.arg(python.get_program()).arg("billing.py");
+    drill.current_dir(workspace_root().join("examples/drill"));
+    let _room = Room::wait_for(&drill);
+    let output = drill.output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{text}");
+    let readme = std::fs::read_to_string(workspace_root().join("README.md")).unwrap();
+    for label in [
+        "final-error: lost",
+        "  Fault:",
+        "  Missing:",
+        "  Likely:",
+        "  Remedy:",
+    ] {
+        let line = text.lines().find(|line| line.starts_with(label));
+        assert!(
+            line.is_some_and(|line| readme.contains(line)),
+            "{label} in {text}"
+        );
+    }
+    assert!(text.contains("INVALID_RECORD  <- the fault"), "{text}");
+    assert!(text.contains(&format!("{arguments} -- ")), "{text}");
 }

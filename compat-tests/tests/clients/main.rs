@@ -8,6 +8,7 @@ mod confluent;
 mod connect;
 mod consumer_protocol;
 mod drill;
+mod drill_room;
 mod durability;
 mod groups;
 mod groups_taken_over;

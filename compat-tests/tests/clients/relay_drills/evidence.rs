@@ -81,6 +81,7 @@ fn one_bug_of_confluent_kafka_has_one_cause() {
     let options =
         "--output out --expect at-least-once --scenario final-error --scenario retriable-error";
     let (mut command, _folder) = relay_command("unacknowledged", &words(options));
+    let _room = Room::wait_for(&command);
     let text = String::from_utf8(command.output().unwrap().stdout).unwrap();
     for once in [
         "Likely:",
@@ -145,6 +146,7 @@ fn an_interrupted_drill_of_confluent_kafka_reports_what_has_finished() {
         "--output out --expect at-least-once --jobs 1 --scenario lost-ack --scenario final-error";
     let (command, folder) = relay_command("hanging", &words(options));
     let (path, log) = (folder.path(), folder.path().join("log"));
+    let _room = Room::wait_for(&command);
     let mut drill = ManagedProcess::spawn(command, &log, path).unwrap();
     eventually(4 * LIMIT, "the fourth run", || {
         path.join("hangs").exists().then_some(())

@@ -8,7 +8,7 @@ mod evidence;
 use std::fs;
 use std::process::Command;
 
-use compat_tests::cache::{client_sources, workspace_root};
+use compat_tests::cache::client_sources;
 use compat_tests::clients::Client;
 use compat_tests::highwater::binary;
 use compat_tests::process::{ManagedProcess, eventually};
@@ -16,6 +16,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::drill_room::Room;
 use crate::support::LIMIT;
 
 /// The default is for a drill that has the machine to itself.
@@ -47,6 +48,7 @@ fn command(options: &[&str]) -> (Command, TempDir) {
 }
 
 fn report(mut command: Command) -> Value {
+    let _room = Room::wait_for(&command);
     let output = command.output().unwrap();
     let report: Value =
         serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
@@ -324,40 +326,18 @@ fn a_check_judges_what_confluent_kafka_stores_elsewhere() {
     assert_eq!(doubled["failure"]["check_output"], json!(["rows: 30"]));
 }
 
-#[test]
-fn the_example_with_confluent_kafka_fails_as_the_manual_says() {
-    let arguments = "drill --input orders=orders.jsonl --output invoices --expect at-least-once --scenario final-error";
-    let output = Command::new(binary().unwrap())
-        .args(arguments.split(' '))
-        .args(["--", &python(), "billing.py"])
-        .current_dir(workspace_root().join("examples/drill"))
-        .output()
-        .unwrap();
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(1), "{text}");
-    let readme = fs::read_to_string(workspace_root().join("README.md")).unwrap();
-    for label in [
-        "final-error: lost",
-        "  Fault:",
-        "  Missing:",
-        "  Likely:",
-        "  Remedy:",
-    ] {
-        let line = text.lines().find(|line| line.starts_with(label));
-        assert!(
-            line.is_some_and(|line| readme.contains(line)),
-            "{label} in {text}"
-        );
-    }
-    assert!(text.contains("INVALID_RECORD  <- the fault"), "{text}");
-    assert!(text.contains(&format!("{arguments} -- ")), "{text}");
-}
-
-/// These need no client. Their names put them into the same part of CI as the others.
-mod without_confluent_kafka {
+mod without_a_client {
     use super::*;
 
-    const OPTIONS: [&str; 5] = ["--output", "out", "--expect", "at-least-once", "--json"];
+    const OPTIONS: [&str; 7] = [
+        "--output",
+        "out",
+        "--expect",
+        "at-least-once",
+        "--json",
+        "--jobs",
+        "1",
+    ];
 
     #[test]
     fn an_application_that_never_reads_cannot_be_judged() {
@@ -449,6 +429,7 @@ mod without_confluent_kafka {
                 .args(["sh", "-c", script])
                 .env("TMPDIR", folder.path());
             let path = folder.path();
+            let _room = Room::wait_for(&command);
             let mut drill = ManagedProcess::spawn(command, &path.join("log"), path).unwrap();
             let started = eventually(LIMIT, "the start", || {
                 fs::read_to_string(path.join("started")).ok()

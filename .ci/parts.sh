@@ -8,10 +8,16 @@
 # A command may begin with as_user, unoptimised, portable or `again REASON`, which .ci/steps explains. Without
 # `unoptimised`, a suite tests the release build.
 
-parts=(clients loads optimised memory simulation docker chart browser install python examples portable foreign-targets)
+parts=(library cluster security tools drill clients loads optimised memory simulation docker chart browser install python examples
+  portable foreign-targets)
 
-# Filters of test names. Each divides a test program in two.
+# Filters of test names, which divide a test program among the gate and the parts.
+gate_cli=(stored_data:: recovery::)
 gate_clients=(confluent ::librdkafka durability::{full_disk,members_go_on,topics_configs} java_tools::topics::)
+drills=relay_drills::
+# What the suite cluster has beside replication and the quorum.
+beside_replication=(schema_registry:: metrics:: mixed:: other_systems:: group_coordinator:: share_groups:: tools::)
+demonstrations=the_demonstrations_hold
 long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atomic} memory::
   schema_registry::{connections::stalled_uploads_and,topic::a_topic_that_exceeds_the_memory})
 
@@ -38,6 +44,15 @@ packages() {
   prerequisite "packages" compat-tests/install-packages
 }
 
+first_command() {
+  prerequisite "the README's first command" as_user cargo run -- --version
+}
+
+debug_build() {
+  first_command
+  packages
+}
+
 release_build() {
   packages
   prerequisite "the release build" cargo build --release -p highwater
@@ -45,12 +60,11 @@ release_build() {
 
 part_gate() {
   step "format" cargo fmt --all --check
-  # These are the first to build, so that with an empty cache their times are those of a newcomer.
-  prerequisite "the README's first command" as_user cargo run -- --version
+  first_command
   step "the README's tests" as_user cargo test
   packages
 
-  step "lints and documentation" .ci/check-lints
+  step "lints" .ci/check-lints
   step "Python's lints" .ci/check-python
   step "scripts" .ci/check-scripts
   step "dependencies" .ci/check-dependencies
@@ -65,29 +79,53 @@ part_gate() {
   read -ra other_crates <<<"$selection"
   step "the other crates, and seeds of the simulation" as_user cargo test --no-fail-fast "${other_crates[@]}"
   step "the search of replication" as_user "${search[@]}" -- --skip=deep_scopes
-  step "the binary and its cost" as_user cargo test --no-fail-fast --test cli --test cost
+  step "the cost of requests" as_user cargo test --test cost
+  step "stored data and recovery" as_user cargo test --test cli -- "${gate_cli[@]}"
   # The other modules of that program are those of the suite raw.
   step "recorded responses of three brokers" as_user cargo test --test recorded -- three_brokers::
   step "full disks" again "only root can mount their disk" "${disk_full[@]}"
 
   step "the suites' harness" unoptimised "${suite[@]}" --lib --bins --test harness
   step "the harness's documentation" unoptimised "${suite[@]}" --doc
-  gate_suites unoptimised
+  step "the suite raw" unoptimised "${suite[@]}" --test raw
+  step "confluent-kafka and kafka-topics.sh" unoptimised "${suite[@]}" --test clients -- "${gate_clients[@]}" --skip=$drills
+  step "replication on real brokers" unoptimised "${suite[@]}" --test cluster -- \
+    "${beside_replication[@]/#/--skip=}" "${long_loads[@]/#/--skip=}"
+  step "the suite manual" unoptimised "${suite[@]}" --test manual -- --skip=$demonstrations
   step "every test has its part" .ci/check-parts
 }
 
-gate_suites() { # START OF THE COMMAND...
-  step "the suite raw" "$@" "${suite[@]}" --test raw
-  step "confluent-kafka and kafka-topics.sh" "$@" "${suite[@]}" --test clients -- "${gate_clients[@]}"
-  step "the suite cluster" "$@" "${suite[@]}" --test cluster -- "${long_loads[@]/#/--skip=}"
-  step "the suite manual" "$@" "${suite[@]}" --test manual
-  step "the suite security" "$@" "${suite[@]}" --test security
-  step "the suite tools" "$@" "${suite[@]}" --test tools
+part_library() {
+  step "no default features, and documentation" .ci/check-library
+}
+
+part_cluster() {
+  debug_build
+  step "the rest of the suite cluster" unoptimised "${suite[@]}" --test cluster -- \
+    "${beside_replication[@]}" "${long_loads[@]/#/--skip=}"
+  step "the demonstrations" unoptimised "${suite[@]}" --test manual -- $demonstrations
+  step "the heart of the suites" again "this command is for other users than root" as_user compat-tests/run-core
+}
+
+part_security() {
+  debug_build
+  step "the suite security" unoptimised "${suite[@]}" --test security
+}
+
+part_tools() {
+  debug_build
+  step "the binary's commands" as_user cargo test --test cli -- "${gate_cli[@]/#/--skip=}"
+  step "the suite tools" unoptimised "${suite[@]}" --test tools
+}
+
+part_drill() {
+  debug_build
+  step "drills with confluent-kafka" unoptimised "${suite[@]}" --test clients -- $drills
 }
 
 part_clients() {
   release_build
-  step "the other clients" "${suite[@]}" --test clients -- "${gate_clients[@]/#/--skip=}"
+  step "the other clients" "${suite[@]}" --test clients -- "${gate_clients[@]/#/--skip=}" --skip=$drills
   step "the suite doctor" "${suite[@]}" --test doctor
 }
 
@@ -98,7 +136,10 @@ part_loads() {
 
 part_optimised() {
   release_build
-  gate_suites again "users run the release build, where races end differently"
+  local optimised=(again "users run the release build, where races end differently" "${suite[@]}") name
+  step "confluent-kafka, its drills and kafka-topics.sh" "${optimised[@]}" --test clients -- "${gate_clients[@]}" $drills
+  step "the suite cluster" "${optimised[@]}" --test cluster -- "${long_loads[@]/#/--skip=}"
+  for name in raw manual security tools; do step "the suite $name" "${optimised[@]}" --test $name; done
 }
 
 part_memory() {
@@ -108,6 +149,7 @@ part_memory() {
 part_simulation() {
   packages
   step "the long simulation" "${suite[@]}" --test simulation
+  step "a fault at each step of a log" as_user cargo test -p simulation --test log_steps
   step "the deep search of replication" as_user "${search[@]}" -- deep_scopes
 }
 

@@ -44,13 +44,8 @@ jobs:
           toolchain: ${{ env.LINTING_RUST }}
           components: clippy, rustfmt
       - uses: mamba-org/setup-micromamba@v3
-      # Debian's Go is too old for the clients.
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: compat-tests/clients/franz-go/go.mod
-          cache: false
       - run: compat-tests/install-packages
-      - run: .ci/run
+      - run: .ci/run gate library cluster security tools drill
 
   dependencies:
     runs-on: ubuntu-24.04

@@ -4,8 +4,8 @@
 use std::process::Command;
 use std::sync::{Condvar, Mutex};
 
-/// One drill of all scenarios fills the room.
-const MAX_CLUSTERS: usize = 13;
+/// Enough for one drill of all 13 scenarios, two of which have two runs.
+const MAX_CLUSTERS: usize = 15;
 
 /// Held by the next drill while it waits, so that small ones do not keep overtaking a large one.
 static QUEUE: Mutex<()> = Mutex::new(());

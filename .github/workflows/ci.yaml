@@ -46,6 +46,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
       - run: compat-tests/install-packages
       - run: .ci/run gate library cluster security tools drill
+        env:
+          # The runner keeps no cache, and has a small disk.
+          CARGO_PROFILE_DEV_INCREMENTAL: "false"
 
   dependencies:
     runs-on: ubuntu-24.04

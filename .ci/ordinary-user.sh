@@ -5,7 +5,8 @@ user=highwater-ci
 user_home=$HIGHWATER_CI_CACHE/home
 id $user >/dev/null 2>&1 || useradd --system --no-create-home --home-dir "$user_home" --shell /usr/sbin/nologin $user
 # Java takes the home from this entry and not from HOME, and an earlier run may have had another cache.
-[ "$(getent passwd $user | cut -d: -f6)" = "$user_home" ] || usermod --home "$user_home" $user
+[ "$(getent passwd $user | cut -d: -f6)" = "$user_home" ] || usermod --home "$user_home" $user ||
+  echo "While a run with another cache goes on, Maven keeps its downloads in that one." >&2
 
 # The path of the downloaded crates is part of a build, so both use the user's. Root's settings name the registry.
 mkdir -p "$user_home/.cargo" "$CARGO_TARGET_DIR"

@@ -64,6 +64,7 @@ mod burst;
 mod checkpoint;
 pub mod errors;
 mod file_mode;
+mod free_space;
 pub mod index;
 mod leader_epoch_cache;
 pub mod log;
@@ -78,6 +79,8 @@ mod upkeep;
 
 pub use errors::{AppendError, ReadError, RecordError, StorageError};
 pub use highwater_host::read_errors::{check_intact, write_intact};
+#[doc(hidden)]
+pub use highwater_types::Room;
 pub use highwater_types::log_config;
 pub use log::{
     AbortedTxn, AppendInfo, AppendOrigin, Log, LogRead, ProducerStateView, TimestampedOffset,

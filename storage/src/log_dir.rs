@@ -1,5 +1,7 @@
 //! One of `log.dirs`: its lock, its checkpoints, and the files in it that wait to be unlinked.
 
+mod space;
+
 use std::fmt;
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -88,8 +90,7 @@ pub(crate) struct LogDir {
     /// How many of the changes are on disk.
     synced_changes: AtomicU64,
     waiting: Mutex<Vec<Waiting>>,
-    /// The disk was full at the last try: files that wait to be unlinked go at once.
-    is_full: AtomicBool,
+    space: space::Space,
     failure_listener: OnceLock<FailureListener>,
     pub(crate) upkeep: DirUpkeep,
     pub(crate) calls: Arc<DiskCalls>,
@@ -137,7 +138,7 @@ impl LogDir {
             changes: AtomicU64::new(u64::from(clean_mark.is_none())),
             synced_changes: AtomicU64::new(0),
             waiting: Mutex::new(Vec::new()),
-            is_full: AtomicBool::new(false),
+            space: space::Space::new(),
             failure_listener: OnceLock::new(),
             upkeep: DirUpkeep::default(),
             calls: DiskCalls::new(path),
@@ -254,19 +255,6 @@ impl LogDir {
         Ok(())
     }
 
-    /// Marks the directory as full if `error` says that the disk is.
-    pub(crate) fn note_error(&self, error: &StorageError) {
-        if error.is_storage_full() && !self.is_full.swap(true, Ordering::Relaxed) {
-            // The upkeep that this wakes releases reserved space.
-            self.upkeep.steps.wake();
-        }
-    }
-
-    /// Whether the disk was full at the last try.
-    pub(crate) fn is_full(&self) -> bool {
-        self.is_full.load(Ordering::Relaxed)
-    }
-
     /// Queues files or directories for removal, `delay_ms` after the next call of [`Self::unlink_deleted`].
     pub(crate) fn unlink_later(&self, paths: Vec<PathBuf>, delay_ms: i64) {
         self.waiting
@@ -278,10 +266,10 @@ impl LogDir {
             }));
     }
 
-    /// Removes the queued files whose delay is over, or all of them if the disk was found full or `now_ms` is
+    /// Removes the queued files whose delay is over, or all of them if the disk is full or `now_ms` is
     /// `i64::MAX`.
     pub(crate) fn unlink_deleted(&self, now_ms: i64) {
-        let is_full = self.is_full.swap(false, Ordering::Relaxed);
+        let is_full = self.is_full();
         let due: Vec<Waiting> = {
             let mut waiting = self.waiting.lock();
             let (due, later) = std::mem::take(&mut *waiting)
@@ -295,7 +283,7 @@ impl LogDir {
             *waiting = later;
             due
         };
-        for item in due {
+        for item in &due {
             let result = match std::fs::symlink_metadata(&item.path) {
                 Ok(metadata) if metadata.is_dir() => fs::remove_dir_all(&item.path),
                 Ok(_) => fs::remove_file(&item.path),
@@ -310,6 +298,9 @@ impl LogDir {
                 }
                 _ => tracing::debug!(path = %item.path.display(), "removed"),
             }
+        }
+        if is_full && !due.is_empty() {
+            self.on_files_removed();
         }
     }
 

@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 use highwater_types::BrokerId;
 
 use super::error::{ClusterError, EntryResult, check_record_count};
+use super::full_disks::has_less_room_than_leader;
 use super::image::{ClusterImage, PartitionImage, TopicImage};
+use super::liveness::BrokerLiveness;
 use super::partition_change::{Election, PartitionChangeBuilder};
 use super::records::MetadataRecord;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
@@ -62,8 +64,25 @@ pub fn elect_leaders_by_log_ends(
     election_type: ElectionType,
     partitions: Option<&[(String, Vec<i32>)]>,
 ) -> Result<(Vec<MetadataRecord>, Vec<TopicElections>), ClusterError> {
+    elect_leaders_by_reports(image, defaults, recovery, None, election_type, partitions)
+}
+
+/// Like [`elect_leaders_by_log_ends`], but a preferred leader is not available while its disk has
+/// less room than the current leader's, as far as brokers have told `liveness`.
+#[doc(hidden)]
+pub fn elect_leaders_by_reports(
+    image: &ClusterImage,
+    defaults: &ReplicationDefaults,
+    recovery: &UncleanRecovery,
+    liveness: Option<&BrokerLiveness>,
+    election_type: ElectionType,
+    partitions: Option<&[(String, Vec<i32>)]>,
+) -> Result<(Vec<MetadataRecord>, Vec<TopicElections>), ClusterError> {
     let elect_now = |rules: &TopicRules, index: i32, partition: &PartitionImage| {
         let best = match election_type {
+            ElectionType::Preferred if preferred_lacks_room(image, liveness, rules, partition) => {
+                return Err(ClusterError::PreferredLeaderNotAvailable);
+            }
             ElectionType::Preferred => None,
             ElectionType::Unclean => recovery.best_live_replica(image, rules, index, partition),
         };
@@ -117,6 +136,17 @@ pub fn elect_leaders_by_log_ends(
     }
     check_record_count(records.len())?;
     Ok((records, results))
+}
+
+/// Whether the preferred leader's disk has less room than that of the current leader.
+fn preferred_lacks_room(
+    image: &ClusterImage,
+    liveness: Option<&BrokerLiveness>,
+    rules: &TopicRules,
+    partition: &PartitionImage,
+) -> bool {
+    let known = liveness.zip(rules.preferred_leader(&partition.replicas));
+    known.is_some_and(|(liveness, id)| has_less_room_than_leader(image, liveness, partition, id))
 }
 
 /// Partition `id` of `topic`, or UNKNOWN_TOPIC_OR_PARTITION with the topic's `name`.
@@ -175,8 +205,22 @@ pub fn balance_leaders(
     defaults: &ReplicationDefaults,
     max: usize,
 ) -> (Vec<MetadataRecord>, bool) {
-    let imbalanced =
-        |rules: &TopicRules, partition: &PartitionImage| !rules.has_preferred_leader(partition);
+    balance_leaders_by_reports(image, defaults, None, max)
+}
+
+/// Like [`balance_leaders`], but moves no leadership to a disk with less room, as far as brokers
+/// have told `liveness`.
+#[doc(hidden)]
+pub fn balance_leaders_by_reports(
+    image: &ClusterImage,
+    defaults: &ReplicationDefaults,
+    liveness: Option<&BrokerLiveness>,
+    max: usize,
+) -> (Vec<MetadataRecord>, bool) {
+    let imbalanced = |rules: &TopicRules, partition: &PartitionImage| {
+        !rules.has_preferred_leader(partition)
+            && !preferred_lacks_room(image, liveness, rules, partition)
+    };
     elections(image, defaults, max, ElectionType::Preferred, imbalanced)
 }
 

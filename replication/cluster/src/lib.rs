@@ -61,6 +61,8 @@ pub mod directories;
 pub mod elect_leaders;
 pub mod error;
 pub mod features;
+#[doc(hidden)]
+pub mod full_disks;
 pub mod heartbeat;
 pub mod image;
 pub mod inert;

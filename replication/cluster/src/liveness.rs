@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use highwater_types::{BrokerEpoch, BrokerId};
 
+use super::full_disks::Shortages;
 use super::image::ClusterImage;
 
 /// How long brokers may be silent.
@@ -49,7 +50,7 @@ impl LivenessConfig {
 }
 
 /// What this controller knows about one run of a broker.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 struct Session {
     epoch: BrokerEpoch,
     last_contact_ms: i64,
@@ -70,6 +71,8 @@ struct Session {
     behind_since_ms: Option<i64>,
     /// Offset at which its leaderships have moved, once it is in controlled shutdown.
     controlled_shutdown_offset: Option<i64>,
+    /// What its last heartbeat said about its disks, and since when they have said that.
+    shortages: Option<(Shortages, i64)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -154,6 +157,32 @@ impl BrokerLiveness {
                 stands_still.then(|| session.behind_since_ms.unwrap_or(now_ms));
             session.metadata_offset = metadata_offset;
         }
+    }
+
+    /// Notes which log directories of a broker are short of space, by its latest heartbeat.
+    #[doc(hidden)]
+    pub fn on_shortages(&mut self, id: BrokerId, epoch: BrokerEpoch, now: Shortages, now_ms: i64) {
+        if let Some(session) = self.session_mut(id, epoch) {
+            session.shortages.take_if(|(known, _)| *known != now);
+            session.shortages.get_or_insert((now, now_ms));
+        }
+    }
+
+    /// The log directories of a broker that are short of space, and since when they are.
+    pub(super) fn shortages(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<(&Shortages, i64)> {
+        let (shortages, since_ms) = self.session(id, epoch)?.shortages.as_ref()?;
+        Some((shortages, *since_ms))
+    }
+
+    /// Whether a broker with a live session has reported a full log directory.
+    #[doc(hidden)]
+    pub fn is_any_disk_full(&self, now_ms: i64) -> bool {
+        let live = self
+            .sessions
+            .values()
+            .filter(|session| !self.has_expired(session, now_ms));
+        let mut reported = live.flat_map(|session| &session.shortages);
+        reported.any(|(shortages, _)| shortages.is_any_full())
     }
 
     /// Notes that the connection of a broker's heartbeats has closed, which starts its grace
@@ -313,6 +342,7 @@ impl BrokerLiveness {
             metadata_offset: -1,
             behind_since_ms: None,
             controlled_shutdown_offset: None,
+            shortages: None,
         };
         self.sessions.insert(id, session);
         self.unheard.remove(&id);

@@ -76,6 +76,7 @@ pub(super) struct PartitionChangeBuilder<'a> {
     unclean_shutdown: Option<BrokerId>,
     begins_anew: Option<BrokerId>,
     unclean_leader: Option<BrokerId>,
+    successor: Option<BrokerId>,
     target_isr: Vec<BrokerId>,
     target_replicas: Vec<BrokerId>,
     target_removing: Vec<BrokerId>,
@@ -113,6 +114,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             unclean_shutdown: None,
             begins_anew: None,
             unclean_leader: None,
+            successor: None,
             target_isr: partition.isr.clone(),
             target_replicas: partition.replicas.clone(),
             target_removing: partition.removing_replicas.clone(),
@@ -142,6 +144,12 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// several [contenders](Self::contenders) stays leaderless until their logs have been compared.
     pub(super) fn unclean_leader(mut self, leader: Option<BrokerId>) -> Self {
         self.unclean_leader = leader;
+        self
+    }
+
+    /// Has `broker` replace the current leader, if it can lead without losing committed records.
+    pub(super) fn successor(mut self, broker: BrokerId) -> Self {
+        self.successor = Some(broker);
         self
     }
 
@@ -296,8 +304,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         );
     }
 
-    /// Chooses the leader. It tries the preferred replica (in a preferred election), the current
-    /// leader, and the replicas in their order, and takes the first that has all committed records
+    /// Chooses the leader. It tries the preferred replica (in a preferred election) or the
+    /// successor, the current leader, and the replicas in their order, and takes the first that has all committed records
     /// and may lead. Failing that, it takes an unclean leader if there is one.
     fn elected(&self) -> Elected {
         let clean = |leader: BrokerId| Elected {
@@ -313,7 +321,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         let preferred = match self.election {
             Election::Preferred => self.rules.preferred_leader(&self.target_replicas),
-            Election::Online | Election::Unclean => None,
+            Election::Online | Election::Unclean => self.successor,
         };
         let without_loss = preferred
             .into_iter()

@@ -420,7 +420,7 @@ fn choose_among(
     if let Some(&leader) = best.iter().find(|id| change.is_acceptable(**id)) {
         return Some(Choice::of(leader, awaited));
     }
-    // The best log is on a broker that is fenced, or on a disk that is full or has failed. So may the second best be.
+    // The best log is on a broker that is fenced, or on a disk that has failed. So may the second best be.
     let (usable, unusable): (Vec<_>, Vec<_>) = logs
         .into_iter()
         .partition(|(id, _)| change.is_acceptable(*id));

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
 use highwater_host::clock;
@@ -43,9 +43,6 @@ pub struct ReplicaContext {
     follower_throttle: Throttle,
     /// Notified when a replica may have changed its log directory, or become usable or unusable.
     places: Notify,
-    /// Set when a partition finds its disk full, so that the periodic check for free space costs
-    /// nothing otherwise.
-    pub(super) may_lack_space: AtomicBool,
 }
 
 impl ReplicaContext {
@@ -68,7 +65,6 @@ impl ReplicaContext {
             leader_throttle: Throttle::default(),
             follower_throttle: Throttle::default(),
             places: Notify::new(),
-            may_lack_space: AtomicBool::new(false),
         }
     }
 

@@ -1,4 +1,4 @@
-//! When a disk counts as nearly full.
+//! When a disk is too full to keep a replica's old log beside its new copy.
 
 use highwater_host::{aside, fs};
 use highwater_storage::log::Log;
@@ -7,7 +7,7 @@ use highwater_storage::log::Log;
 const FREE_SHARE: u64 = 20;
 const FREE_BYTES: u64 = 1 << 30;
 
-pub(super) fn has_room(total_bytes: u64, usable_bytes: u64) -> bool {
+fn has_room(total_bytes: u64, usable_bytes: u64) -> bool {
     usable_bytes >= (total_bytes / FREE_SHARE).min(FREE_BYTES)
 }
 

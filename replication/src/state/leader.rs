@@ -186,6 +186,21 @@ impl LeaderState {
         log: LogOffsets,
         moment: &Moment<'_>,
     ) -> Result<LeaderEffects, FollowerFetchRefusal> {
+        self.on_fetch(fetch, false, checked_in, read_log_end_offset, log, moment)
+    }
+
+    /// Like [`on_follower_fetch`](Self::on_follower_fetch), but a follower that
+    /// [is blocked](Self::on_blocked_follower) is not proposed for the ISR, which it would have to
+    /// leave again at once.
+    pub(crate) fn on_fetch(
+        &mut self,
+        fetch: &FollowerFetch,
+        is_blocked: bool,
+        checked_in: LeaderEpoch,
+        read_log_end_offset: i64,
+        log: LogOffsets,
+        moment: &Moment<'_>,
+    ) -> Result<LeaderEffects, FollowerFetchRefusal> {
         if checked_in != self.leader_epoch {
             return Err(FollowerFetchRefusal::AnotherLeaderEpoch {
                 checked: checked_in,
@@ -197,7 +212,9 @@ impl LeaderState {
             .follower_mut(fetch.replica)
             .ok_or(FollowerFetchRefusal::NotAReplica(fetch.replica))?;
         let moved = progress.on_fetch(fetch, read_log_end_offset, moment.now_ms, registration)?;
-        let proposal = self.maybe_expand_isr(fetch.replica, log, moment);
+        let proposal = (!is_blocked)
+            .then(|| self.maybe_expand_isr(fetch.replica, log, moment))
+            .flatten();
         let isr_changed = proposal.is_some();
         let high_watermark = if moved || isr_changed {
             self.next_high_watermark(log, moment)

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
 use highwater_types::log_config::topic_config_key;
@@ -30,6 +30,7 @@ use crate::streams::StreamsConfig;
 use crate::{consumer_groups, share, streams};
 
 const CLEANER_THREADS: &str = "log.cleaner.threads";
+const MIN_FREE_BYTES: &str = "log.dir.min.free.bytes";
 
 /// Whom a change at run time concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,6 +50,7 @@ pub struct DynamicConfig {
     /// How the stored entries for this broker, and those for all, differ from what is in effect.
     corrections: ArcSwap<[Corrections; 2]>,
     cleaner_threads: AtomicUsize,
+    min_free_bytes: AtomicI64,
     cordoned_log_dirs: ArcSwap<Vec<PathBuf>>,
     current: ArcSwap<BrokerConfig>,
     share: ArcSwap<ShareConfig>,
@@ -80,11 +82,13 @@ impl DynamicConfig {
         let streams = ArcSwap::from_pointee(StreamsConfig::from_layers(&layers)?);
         let cordoned_log_dirs = ArcSwap::from_pointee(cordon::at_start(&base, &current.load())?);
         let cleaner_threads = AtomicUsize::new(layers.get(CLEANER_THREADS)?);
+        let min_free_bytes = AtomicI64::new(layers.get(MIN_FREE_BYTES)?);
         Ok(DynamicConfig {
             base,
             started: current.load_full(),
             corrections: ArcSwap::default(),
             cleaner_threads,
+            min_free_bytes,
             cordoned_log_dirs,
             current,
             share,
@@ -113,6 +117,12 @@ impl DynamicConfig {
     #[doc(hidden)]
     pub fn cleaner_threads(&self) -> usize {
         self.cleaner_threads.load(Ordering::Relaxed)
+    }
+
+    /// `log.dir.min.free.bytes` in effect.
+    #[doc(hidden)]
+    pub fn min_free_bytes(&self) -> i64 {
+        self.min_free_bytes.load(Ordering::Relaxed)
     }
 
     /// Those of `log.dirs` that get no new replicas.
@@ -166,6 +176,10 @@ impl DynamicConfig {
             Err(error) => {
                 tracing::error!(%error, "cannot apply the new value of {CLEANER_THREADS}; keeping the current number of cleaner threads")
             }
+        }
+        match self.layers(&kept).get(MIN_FREE_BYTES) {
+            Ok(bytes) => self.min_free_bytes.store(bytes, Ordering::Relaxed),
+            Err(error) => tracing::error!(%error, "cannot apply the new value of {MIN_FREE_BYTES}"),
         }
         match built.map_or_else(|| self.build(&kept, this_broker), Ok) {
             Ok(built) => {

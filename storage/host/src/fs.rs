@@ -160,6 +160,28 @@ pub fn space(path: impl AsRef<Path>) -> io::Result<Space> {
     host::with(|host| host.space(path.as_ref()))
 }
 
+/// As [`space`], but for root the blocks that are kept from other users count as usable.
+#[doc(hidden)]
+pub fn writable_space(path: impl AsRef<Path>) -> io::Result<Space> {
+    host::with(|host| host.writable_space(path.as_ref()))
+}
+
+/// Writes `len` bytes that no file system can compress, and syncs them: some take the space only then.
+#[doc(hidden)]
+pub fn occupy(file: &File, len: usize) -> io::Result<()> {
+    let mut state = u64::from(crate::random::u32()) | 1 << 63;
+    let mut bytes = Vec::with_capacity(len + 8);
+    while bytes.len() < len {
+        // Marsaglia's xorshift.
+        state ^= state << 13;
+        state ^= state >> 7;
+        state ^= state << 17;
+        bytes.extend_from_slice(&state.to_ne_bytes());
+    }
+    write_all(file, &bytes[..len])?;
+    sync_data(file)
+}
+
 pub fn modified(path: impl AsRef<Path>) -> io::Result<SystemTime> {
     host::with(|host| host.modified(path.as_ref()))
 }

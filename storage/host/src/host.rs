@@ -207,6 +207,12 @@ pub trait Host: Send + Sync + 'static {
         })
     }
 
+    /// See [`crate::fs::writable_space`].
+    #[doc(hidden)]
+    fn writable_space(&self, path: &Path) -> io::Result<Space> {
+        self.space(path)
+    }
+
     fn modified(&self, path: &Path) -> io::Result<SystemTime> {
         std::fs::metadata(path)?.modified()
     }
@@ -248,7 +254,22 @@ pub trait Host: Send + Sync + 'static {
 /// The real operating system: the host with all default methods.
 struct System;
 
-impl Host for System {}
+impl Host for System {
+    fn writable_space(&self, path: &Path) -> io::Result<Space> {
+        let space = rustix::fs::statvfs(path)?;
+        let bytes = |blocks: u64| blocks.saturating_mul(space.f_frsize);
+        let (total_bytes, mut usable_bytes) = (bytes(space.f_blocks), bytes(space.f_bavail));
+        if rustix::process::geteuid().is_root() {
+            // ext4 counts these as free, but keeps them from root too.
+            let kept_bytes = (total_bytes / 50).min(16 << 20);
+            usable_bytes = usable_bytes.max(bytes(space.f_bfree).saturating_sub(kept_bytes));
+        }
+        Ok(Space {
+            total_bytes,
+            usable_bytes,
+        })
+    }
+}
 
 thread_local! {
     /// `None` is the operating system, so that production touches no shared counter.

@@ -25,6 +25,7 @@ use smallvec::SmallVec;
 use super::recovery_mark::LastBatch;
 use super::{AppendInfo, AppendOrigin, Log, Writer};
 use crate::errors::{AppendError, StorageError};
+use crate::free_space::Appender;
 use crate::log_config::LogConfig;
 use crate::producer_state::{BatchMetadata, TxnCheck};
 use crate::record_batch::{
@@ -32,7 +33,7 @@ use crate::record_batch::{
     validate_within,
 };
 use crate::segment::Segment;
-use crate::types::LeaderEpoch;
+use crate::types::{CLUSTER_METADATA_TOPIC, LeaderEpoch};
 
 /// The topics whose records a coordinator holds in memory.
 const COORDINATOR_TOPICS: [&str; 3] = [
@@ -175,6 +176,10 @@ impl Log {
         }
         checked?;
         check_offsets_left(&header)?;
+        let (location, appender) = (self.location.load(), self.appender(origin, false));
+        if let Some(appender) = appender {
+            location.log_dir.claim(appender, first.size_in_bytes())?;
+        }
         self.write_epoch_before_append(leader_epoch, header.base_offset)?;
         let mut active = self.active_segment()?;
         let size = active.size();
@@ -196,6 +201,9 @@ impl Log {
             if !continues(&previous, &next)
                 || check_offsets_left(&next).is_err()
                 || Self::is_roll_due(&mut writer, &active, position, &next, &config, now_ms)
+                || appender.is_some_and(|appender| {
+                    !(location.log_dir).claim_from_allowance(appender, batch.size_in_bytes())
+                })
             {
                 break;
             }
@@ -230,13 +238,27 @@ impl Log {
         Ok(infos.collect())
     }
 
+    /// As whom batches of `origin` claim free space; `None` in the metadata log, which may take all.
+    pub(super) fn appender(&self, origin: AppendOrigin, are_markers: bool) -> Option<Appender> {
+        let topic = &*self.topic_partition.topic;
+        (topic != CLUSTER_METADATA_TOPIC).then(|| match origin {
+            AppendOrigin::Client => Appender::Producer,
+            AppendOrigin::Coordinator | AppendOrigin::Controller => Appender::Coordinator,
+            AppendOrigin::Replication if are_markers || COORDINATOR_TOPICS.contains(&topic) => {
+                Appender::Essential
+            }
+            AppendOrigin::Replication => Appender::Follower,
+        })
+    }
+
     /// Takes the log offline if an append failed because of a broken disk. Further appends could be lost, so another
-    /// replica has to take over.
+    /// replica has to take over. A full disk is noted in its log directory.
     pub(super) fn on_append_error(&self, error: &AppendError) {
-        if let AppendError::Storage(error) = error
-            && error.is_disk_failure()
-        {
-            self.set_failed(error.clone());
+        if let AppendError::Storage(error) = error {
+            self.location().log_dir.note_error(error);
+            if error.is_disk_failure() {
+                self.set_failed(error.clone());
+            }
         }
     }
 
@@ -265,7 +287,6 @@ impl Log {
         }
         active.write_at_end(parts).inspect_err(|error| {
             tracing::error!(topic_partition = %self.topic_partition, %error, "append failed");
-            self.location().log_dir.note_error(error);
             self.note_use();
             writer.tail_is_dirty = true;
             if let Err(error) = active.truncate_unpublished() {

@@ -303,11 +303,11 @@ impl Pass<'_> {
 
     /// Writes what compaction keeps of the segments of `group` into `new`, with its indexes, and forces it to disk.
     fn fill(&mut self, new: &Segment, group: &[Arc<Segment>]) -> Result<(), CompactionError> {
-        let writeback_bytes = self.log.location().log_dir.upkeep.writeback_bytes();
+        let location = self.log.location();
         let mut output = Output::new(
             new,
             self.config.index_interval_bytes,
-            writeback_bytes,
+            &location.log_dir,
             self.throttle,
         );
         for segment in group {

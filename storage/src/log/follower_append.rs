@@ -143,6 +143,10 @@ impl Log {
             std::ptr::eq(bytes.as_ptr(), run.batches[0].2.as_ptr()),
             "a run does not begin with its first batch"
         );
+        let are_markers = run.batches.iter().all(|(_, header, _)| header.is_control());
+        if let Some(appender) = self.appender(AppendOrigin::Replication, are_markers) {
+            self.location.load().log_dir.claim(appender, bytes.len())?;
+        }
         self.write(writer, active, &mut [IoSlice::new(bytes)])?;
         self.publish(
             writer,

@@ -151,7 +151,8 @@ impl OpenLog {
             listing
                 .truncated
                 .extend(self.set_aside_below_start(segments, was_clean)?);
-            segments = vec![Segment::create(&dir, log_start_offset, &self.config)?];
+            segments =
+                vec![(self.log_dir).create_segment(&dir, log_start_offset, "", &self.config)?];
             epochs.begin_anew_at(log_start_offset);
             self.recovery_point = log_start_offset;
             tail = Tail {
@@ -240,7 +241,7 @@ impl OpenLog {
         }
         if segments.is_empty() {
             let base_offset = self.log_start_offset.unwrap_or(0).max(0);
-            segments.push(Segment::create(dir, base_offset, &self.config)?);
+            segments.push((self.log_dir).create_segment(dir, base_offset, "", &self.config)?);
         }
         for segment in &segments {
             if !listing.txn_indexes.contains(&segment.base_offset()) {

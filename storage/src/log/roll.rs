@@ -63,7 +63,9 @@ impl Log {
             return Ok(old);
         }
         self.remove_failed_append(writer, &old)?;
-        let new = Arc::new(Segment::create(&self.location().dir, base_offset, config)?);
+        let location = self.location();
+        let new = (location.log_dir).create_segment(&location.dir, base_offset, "", config)?;
+        let new = Arc::new(new);
         self.switch_to(writer, &old, &new, now_ms);
         Ok(new)
     }

@@ -357,7 +357,8 @@ impl Log {
         kept_at_ms: Option<i64>,
     ) -> Result<Arc<Segment>, StorageError> {
         let config = self.config.load_full();
-        Segment::create_with_suffix(&self.location().dir, offset, TEMPORARY_SUFFIX, &config)?;
+        let location = self.location();
+        (location.log_dir).create_segment(&location.dir, offset, TEMPORARY_SUFFIX, &config)?;
         self.location()
             .log_dir
             .cleaner_offsets

@@ -183,7 +183,9 @@ impl Log {
             Err(error) => {
                 let error = StorageError::io("reserve space for", active.path(), error);
                 tracing::warn!(%error, "appending without reserved space");
-                log_dir.note_error(&error);
+                if error.is_storage_full() {
+                    log_dir.note_shortage();
+                }
             }
         }
     }

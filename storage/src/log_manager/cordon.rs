@@ -1,5 +1,6 @@
 //! Log directories that get no new logs (KIP-1066).
 
+use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ impl LogManager {
     }
 
     /// The directories in which to try to create a log, in order: `preferred`, then round robin from number `turn`,
-    /// with those that hang last. Cordoned ones are left out, unless all are cordoned: the controller then assigned the
+    /// with those that are short of space or hang last. Cordoned ones are left out, unless all are cordoned: the controller then assigned the
     /// replica before it knew.
     pub(super) fn dirs_for_new_log<'a>(
         &'a self,
@@ -38,7 +39,7 @@ impl LogManager {
         }
         let first = turn.checked_rem(dirs.len()).unwrap_or(0);
         dirs.rotate_left(first);
-        dirs.sort_by_key(|dir| dir.calls.hangs());
+        dirs.sort_by_key(|dir| (dir.calls.hangs(), Reverse(dir.room())));
         let preferred = preferred.filter(|it| dirs.iter().any(|dir| Arc::ptr_eq(dir, it)));
         preferred.into_iter().chain(dirs).collect()
     }

@@ -36,6 +36,7 @@ mod loading;
 mod move_folders;
 mod moves;
 pub(crate) mod names;
+mod space;
 mod sweeps;
 mod types;
 mod unloaded;

@@ -75,9 +75,10 @@ impl LogManager {
     }
 
     /// Removes deleted segments and partition directories whose `file.delete.delay.ms` is over; all of them if their
-    /// disk was found full. Also removes the `.truncated` files, in which followers keep truncated batches, that are
+    /// disk is full. Also removes the `.truncated` files, in which followers keep truncated batches, that are
     /// too old or too many.
     pub fn delete_renamed(&self, now_ms: i64) {
+        self.look_at_space();
         let mut with_files = self.logs_in_use();
         with_files.retain(|log| log.has_truncated_files());
         for log_dir in &self.dirs {

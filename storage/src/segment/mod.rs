@@ -114,17 +114,8 @@ impl Segment {
         }
     }
 
-    /// Creates the empty files of a new segment in `dir`, replacing any with the same names. With `preallocate` it
-    /// reserves `segment.bytes` of disk space.
-    pub(crate) fn create(
-        dir: &Arc<Path>,
-        base_offset: i64,
-        config: &LogConfig,
-    ) -> Result<Self, StorageError> {
-        Self::create_with_suffix(dir, base_offset, "", config)
-    }
-
-    /// As [`Self::create`], with names that end in `suffix`.
+    /// Creates the empty files of a new segment in `dir`, with names that end in `suffix`, replacing any with the same
+    /// names. With `preallocate` it reserves `segment.bytes` of disk space.
     pub(crate) fn create_with_suffix(
         dir: &Arc<Path>,
         base_offset: i64,

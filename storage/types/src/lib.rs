@@ -15,5 +15,16 @@ pub use ids::{
     BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicIdParseError, TopicPartition,
 };
 
+/// How much space a log directory has for producers, the least first.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Room {
+    /// The floor of free space is reached, or a write has found the disk full.
+    Full,
+    /// So close to the floor that it is not worth taking over a leadership.
+    Low,
+    Ample,
+}
+
 /// The topic of the metadata log.
 pub const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";

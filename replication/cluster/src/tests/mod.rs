@@ -16,6 +16,7 @@ mod directories;
 mod elections;
 mod feature_migration;
 mod features;
+mod full_disks;
 mod liveness;
 mod lone_broker;
 mod lowered;

@@ -1,6 +1,7 @@
 //! Carries out a fetch response, partition by partition.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use highwater_storage::StorageError;
@@ -157,6 +158,9 @@ impl Fetcher {
     ) {
         match appended {
             Ok(appended) => {
+                if appended.size_bytes > 0 {
+                    answered.followed.on_log_written();
+                }
                 self.update(answered, |state| {
                     state.on_appended(
                         appended.log_end_offset,
@@ -209,12 +213,18 @@ impl Fetcher {
                 self.back_off(answered);
             }
             FollowError::Storage(error) if error.is_shortage() => {
-                tracing::error!(
-                    %topic_partition, %error,
-                    "cannot replicate the partition from its leader for now; retrying"
-                );
-                self.go_on_at_log_end(answered);
-                self.back_off(answered);
+                let log = answered.followed.partition.followed_log();
+                let was_blocked = answered.followed.is_blocked.swap(true, Ordering::Relaxed);
+                self.update(answered, |state| state.on_log_changed(&log));
+                if was_blocked {
+                    self.back_off(answered);
+                } else {
+                    // No back-off: writes with `acks=all` wait until the leader has heard of this.
+                    tracing::error!(
+                        %topic_partition, %error,
+                        "cannot replicate the partition from its leader for now; retrying"
+                    );
+                }
             }
             error @ (FollowError::Storage(_) | FollowError::Unexpected(_)) => {
                 self.fail(&answered.followed, error);

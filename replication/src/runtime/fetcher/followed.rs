@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{replace, take};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use highwater_storage::LeaderEpoch;
 use parking_lot::Mutex;
@@ -32,6 +33,16 @@ pub(super) struct Followed {
     /// Notified when the partition has changed other than by a fetch, as by a flush or new
     /// settings, and when it is removed.
     pub(super) woken: Arc<Notify>,
+    /// The last append has failed for lack of space, descriptors or memory. Until one succeeds, the
+    /// fetches [tell the leader so](crate::state::follower::BLOCKED_TAG).
+    pub(super) is_blocked: AtomicBool,
+}
+
+impl Followed {
+    /// Notes that the log has taken a change, so that it no longer counts as blocked.
+    pub(super) fn on_log_written(&self) {
+        self.is_blocked.store(false, Ordering::Relaxed);
+    }
 }
 
 /// The limits that apply to all partitions of a fetch.
@@ -308,6 +319,7 @@ impl Inner {
                 leader_epoch,
                 since_ms: now_ms,
                 woken: Arc::default(),
+                is_blocked: AtomicBool::new(false),
             }),
             state: None,
             is_in_slow_step: false,
@@ -392,13 +404,18 @@ impl Inner {
                 && self.limits.is_throttle_exceeded
                 && partition.waits_for_throttle(state.position().fetch_offset, now_ms)
         };
+        let max_bytes = if entry.followed.is_blocked.load(Ordering::Relaxed) {
+            0
+        } else {
+            self.limits.max_bytes.max(1)
+        };
         (is_ready && !is_held_back()).then(|| Wanted {
             partition: FetchPartition {
                 partition: topic_id_partition(partition),
                 position: state.position(),
                 log_start_offset: entry.log_start_offset,
                 high_watermark: log.high_watermark(),
-                max_bytes: self.limits.max_bytes,
+                max_bytes,
             },
             is_joining: take(&mut entry.is_joining),
             rank: entry.rank,

@@ -111,7 +111,10 @@ impl Fetcher {
         change: impl FnOnce(&Partition) -> Result<(), FollowError> + Send + 'static,
     ) {
         match self.on_disk(answered, change).await {
-            Ok(()) => self.go_on_at_log_end(answered),
+            Ok(()) => {
+                answered.followed.on_log_written();
+                self.go_on_at_log_end(answered);
+            }
             Err(error) => self.on_follow_error(answered, error),
         }
     }

@@ -6,9 +6,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use highwater_host::{aside, clock, task};
 use highwater_storage::record_batch::{RecordBatchBuilder, ValidatedBatch};
-use highwater_storage::{
-    AppendError, AppendInfo, AppendOrigin, LeaderEpoch, StorageError, TxnCheck,
-};
+use highwater_storage::{AppendError, AppendInfo, AppendOrigin, LeaderEpoch, TxnCheck};
 
 use super::role::Partition;
 use super::view::RoleView;
@@ -291,11 +289,7 @@ impl Partition {
                 min_isr: leader.effective_min_isr(),
             });
         }
-        let appended = append(leader.leader_epoch()).inspect_err(|error| {
-            if let AppendError::Storage(error) = error {
-                self.on_storage_error(error);
-            }
-        })?;
+        let appended = append(leader.leader_epoch())?;
         // Read before `committable` holds the high watermark back. The periodic flush may sync the
         // log at any time, and only `flush_soon` below gets the high watermark moving again.
         let is_flush_owed = self.log.is_flush_owed();
@@ -352,24 +346,6 @@ impl Partition {
             None
         };
         Appended { info, commit }
-    }
-
-    /// If `error` means that a leader's disk is full, marks the partition as out of space. The
-    /// broker then asks the controller for another leader, see
-    /// [`wanted_assignments`](crate::runtime::replica_manager::ReplicaManager::wanted_assignments).
-    pub(super) fn on_storage_error(&self, error: &StorageError) {
-        if error.is_storage_full()
-            && self.view.load().is_leader()
-            && !self.is_out_of_space.swap(true, Ordering::Relaxed)
-        {
-            let topic_partition = &self.topic_partition;
-            tracing::warn!(
-                %topic_partition, %error,
-                "no space on the leader's disk: another in-sync replica will take over as leader, if there is one"
-            );
-            self.context.may_lack_space.store(true, Ordering::Release);
-            self.context.on_places_changed();
-        }
     }
 
     /// Whether an `acks=all` append is committed. `required_offset` is its last offset plus one,

@@ -53,7 +53,6 @@ impl Partition {
                 "cannot flush the log to disk: nothing is committed until a retry succeeds"
             );
         }
-        self.on_storage_error(&error);
         self.wake_all();
         if has_ended || Handle::try_current().is_err() {
             self.flushing.lock().is_under_way = false;

@@ -205,8 +205,8 @@ impl Partition {
             // The log start moves before the append as well as after it: after an unclean election,
             // the records below the leader's log start may differ from those that the leader had.
             follow_log_start()?;
-            let appended =
-                self.append_records(sent.leader_epoch, records, starts_in_gaps, now_ms)?;
+            // Both also move if the append fails: on a full disk, that is how space is freed.
+            let appended = self.append_records(sent.leader_epoch, records, starts_in_gaps, now_ms);
             let next = follower_high_watermark(leader_high_watermark, self.offsets());
             if next != self.log.high_watermark() {
                 self.log.set_high_watermark(next);
@@ -217,6 +217,7 @@ impl Partition {
         if let Some(high_watermark) = moved_to {
             self.high_watermark_watch.advance(high_watermark);
         }
+        let appended = appended?;
         let bytes_in = &self.context.metrics().replication_bytes_in;
         bytes_in.add(appended.size_bytes as u64);
         if self.is_follower_throttled() {

@@ -42,6 +42,22 @@ impl Partition {
         request: PartitionReadRequest,
         follower: FollowerRead,
     ) -> Result<PartitionRead, PartitionError> {
+        self.serve_follower(request, follower, true)
+    }
+
+    /// Like [`read_for_follower`](Self::read_for_follower), for a follower that may have said that it
+    /// [cannot append](crate::state::follower::BLOCKED_TAG). If that one is behind, it leaves the ISR
+    /// at once.
+    ///
+    /// # Errors
+    /// Those of [`read_for_follower`](Self::read_for_follower).
+    #[doc(hidden)]
+    pub fn serve_follower(
+        self: &Arc<Self>,
+        request: PartitionReadRequest,
+        follower: FollowerRead,
+        can_append: bool,
+    ) -> Result<PartitionRead, PartitionError> {
         let request = PartitionReadRequest {
             isolation: ReadIsolation::LogEnd,
             leader_only: true,
@@ -67,11 +83,21 @@ impl Partition {
         } else {
             self.read_log(request)?
         };
+        let is_blocked = !can_append
+            && (read.diverging_epoch.is_some() || follower.fetch.fetch_offset < log_end_offset);
         if read.diverging_epoch.is_some() || !follower.is_first_look {
             // The read took no lock, so its result is valid only if the leader epoch has lasted.
             self.check_same_leadership(checked_in, request.current_leader_epoch)?;
         } else {
-            self.on_follower_fetch(&follower.fetch, checked_in, log_end_offset, request)?;
+            let fetch = &follower.fetch;
+            self.on_follower_fetch(fetch, is_blocked, checked_in, log_end_offset, request)?;
+        }
+        if is_blocked {
+            self.lead(|leader, partition| {
+                let offsets = partition.offsets();
+                (partition.context)
+                    .at_this_moment(|moment| leader.on_blocked_follower(replica, offsets, moment))
+            });
         }
         // Sampled after the acknowledgement, which may have moved the high watermark. They may lie
         // beyond the records read: the follower limits them to its own log end.
@@ -133,6 +159,7 @@ impl Partition {
     fn on_follower_fetch(
         self: &Arc<Self>,
         fetch: &FollowerFetch,
+        is_blocked: bool,
         checked_in: LeaderEpoch,
         read_log_end_offset: i64,
         request: PartitionReadRequest,
@@ -142,7 +169,14 @@ impl Partition {
             let offsets = self.offsets();
             let leader = self.leader_of_mut(&mut role)?;
             let effects = self.context.at_this_moment(|moment| {
-                leader.on_follower_fetch(fetch, checked_in, read_log_end_offset, offsets, moment)
+                leader.on_fetch(
+                    fetch,
+                    is_blocked,
+                    checked_in,
+                    read_log_end_offset,
+                    offsets,
+                    moment,
+                )
             });
             let effects = effects.map_err(|refusal| match refusal {
                 FollowerFetchRefusal::AnotherLeaderEpoch { current, .. } => {

@@ -59,8 +59,6 @@ pub struct Partition {
     pub(super) is_leader_throttled: AtomicBool,
     pub(super) is_follower_throttled: AtomicBool,
     pub(super) is_observer: AtomicBool,
-    /// An append or a flush as leader has found the disk full.
-    pub(super) is_out_of_space: AtomicBool,
     /// The log was opened with a hole, and is not known to have a batch behind it.
     pub(super) may_end_in_hole: AtomicBool,
 }
@@ -147,7 +145,6 @@ impl Partition {
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
             is_observer: AtomicBool::new(false),
-            is_out_of_space: AtomicBool::new(false),
         };
         partition.note_settings(settings);
         let readers = [
@@ -192,16 +189,6 @@ impl Partition {
 
     pub fn log(&self) -> &Arc<Log> {
         &self.log
-    }
-
-    /// Whether this replica has found its disk full as leader, and no free space was seen since.
-    pub(in crate::runtime) fn is_out_of_space(&self) -> bool {
-        self.is_out_of_space.load(Ordering::Relaxed)
-    }
-
-    /// Clears the out-of-space mark, because the disk has free space again.
-    pub(in crate::runtime) fn on_space(&self) {
-        self.is_out_of_space.store(false, Ordering::Relaxed);
     }
 
     /// A snapshot of the replica's role, leader, epochs and ISR. Takes no lock.

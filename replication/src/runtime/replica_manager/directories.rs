@@ -2,8 +2,8 @@
 //!
 //! A broker with several log directories reports the directory of each replica. Any broker reports
 //! a replica as lost when it cannot be used, so that the controller elects another leader: its log
-//! has failed or could not be opened, or it leads and has found the disk full. When the replica can
-//! be used again, the broker reports its directory.
+//! has failed or could not be opened. When the replica can be used again, the broker reports its
+//! directory. A replica on a full disk is not lost: the heartbeats report such disks.
 //!
 //! When a log directory hangs, the broker asks to be fenced as a whole. Its network threads, its
 //! fetchers and the thread that applies metadata serve all directories. Each would get stuck in
@@ -11,7 +11,6 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use highwater_host::task;
@@ -25,9 +24,9 @@ use crate::cluster::assign_dirs::DirectoryAssignment;
 use crate::cluster::directories::{
     LOST_DIRECTORY, ReplicaLocation, is_unassigned, wanted_directory,
 };
+use crate::cluster::full_disks::Shortages;
 use crate::cluster::image::PartitionImage;
 use crate::cluster::topic_name::is_internal;
-use crate::runtime::disk_space::has_room;
 use crate::runtime::partition::Partition;
 use crate::state::missing_log::{Cause, Role, Verdict, decide};
 
@@ -67,7 +66,7 @@ impl ReplicaManager {
                 let place = match replica {
                     Replica::Elsewhere => continue,
                     Replica::Offline { .. } => None,
-                    Replica::Online(online) => self.directory_to_report(online, partition, ids),
+                    Replica::Online(online) => directory_to_report(online, ids),
                 };
                 let place = ReplicaLocation {
                     lies_in: place,
@@ -88,30 +87,6 @@ impl ReplicaManager {
             }
         }
         wanted
-    }
-
-    /// The id of the log directory to report for an open replica. `None` reports it as lost: its
-    /// log has failed, or its disk is full and another replica can lead.
-    fn directory_to_report(
-        &self,
-        partition: &Partition,
-        image: &PartitionImage,
-        ids: &BTreeMap<PathBuf, Uuid>,
-    ) -> Option<Uuid> {
-        if partition.log().failure().is_some() {
-            return None;
-        }
-        if partition.is_out_of_space() {
-            let own = self.local_broker();
-            let others_are_in_sync = image.isr.iter().any(|id| *id != own);
-            let is_told = image.directory_of(own) == LOST_DIRECTORY;
-            // The last in-sync replica keeps leading on a full disk: it can still serve reads, and
-            // no other replica has all records.
-            if others_are_in_sync || is_told {
-                return None;
-            }
-        }
-        ids.get(&partition.log().log_dir()).copied()
     }
 
     /// Whether the controller needs no report about the directory of this broker's `replica` of
@@ -258,32 +233,24 @@ impl ReplicaManager {
         }
     }
 
-    /// Checks whether the disks of partitions that ran out of space have room again, and if so lets
-    /// those replicas be reported as usable. To be called periodically.
+    /// Measures the free space of the log directories, so that appends stop and resume by it, and
+    /// has a change reported to the controller. To be called about once a second. Blocks.
     pub fn look_for_space(&self) {
-        if !self.context.may_lack_space.swap(false, Ordering::Acquire) {
-            return;
-        }
-        let waiting = self.partitions_where(Partition::is_out_of_space);
-        if waiting.is_empty() {
-            return;
-        }
-        self.context.may_lack_space.store(true, Ordering::Release);
-        let has_space: BTreeMap<PathBuf, bool> = self
-            .logs
-            .log_dirs()
-            .into_iter()
-            .map(|dir| (dir.path, has_room(dir.total_bytes, dir.usable_bytes)))
+        self.logs.look_at_space();
+        let ids = self.directory_ids.get();
+        let rooms = self.logs.rooms();
+        let now: Shortages = rooms
+            .filter_map(|(path, room)| Some((*ids?.get(path)?, room)))
             .collect();
-        for partition in waiting {
-            if has_space.get(&partition.log().log_dir()) == Some(&true) {
-                let topic_partition = partition.topic_partition();
-                tracing::info!(%topic_partition, "disk space is available again");
-                partition.on_space();
-            }
+        if std::mem::replace(&mut *self.shortages.lock(), now.clone()) != now {
+            self.leaderless.due.notify_one();
         }
-        // Even without space: another replica may have joined the ISR, and can take over now.
-        self.context.on_places_changed();
+    }
+
+    /// The log directories that were short of space at the last look, for the next heartbeat.
+    #[doc(hidden)]
+    pub fn shortages(&self) -> Shortages {
+        self.shortages.lock().clone()
     }
 
     /// One tick of the disk watchdog, which the caller runs at a fixed interval. A log directory
@@ -362,4 +329,12 @@ impl ReplicaManager {
             .add(partition.topic_id(), partition.topic_partition().partition);
         self.context.on_places_changed();
     }
+}
+
+/// The id of the log directory to report for an open replica. `None` reports it as lost, since its
+/// log has failed.
+fn directory_to_report(partition: &Partition, ids: &BTreeMap<PathBuf, Uuid>) -> Option<Uuid> {
+    let log = partition.log();
+    let id = ids.get(&log.log_dir()).copied();
+    id.filter(|_| log.failure().is_none())
 }

@@ -97,6 +97,7 @@ impl ReplicaManager {
             } else {
                 is_directory_unknown |= !self.is_directory_known(partition, &slot);
                 self.take_role(topic, *index, &mut slot, partition, &settings, now_ms);
+                forget_lost_followers(image, partition, &slot);
             }
             let is_same = matches!(
                 (&hosted.replicas[at], &slot),
@@ -247,6 +248,22 @@ impl ReplicaManager {
         let _changes = self.changes.lock();
         partition.log().set_failed(error);
         self.take_offline(partition);
+    }
+}
+
+/// Stops a leader's high watermark from waiting for followers whose logs have failed. They were
+/// caught up a moment ago, but will fetch no more.
+fn forget_lost_followers(image: &ClusterImage, metadata: &PartitionImage, replica: &Replica) {
+    if let Replica::Online(partition) = replica
+        && partition.leads_followers()
+    {
+        let outside = metadata
+            .replicas
+            .iter()
+            .filter(|id| !metadata.isr.contains(id));
+        for lost in outside.filter(|id| !image.has_online_directory(**id, metadata)) {
+            partition.forget_follower(*lost);
+        }
     }
 }
 

@@ -59,6 +59,7 @@ pub use super::topic_settings::LogDefaults;
 use super::topic_settings::{TopicSettings, warn_of_unusable};
 use crate::cluster::deletions::newly_recorded;
 use crate::cluster::delta::ClusterDelta;
+use crate::cluster::full_disks::Shortages;
 use crate::cluster::image::{ClusterImage, ResourceType};
 use crate::cluster::intact::Intact;
 use crate::cluster::log_ends::LogEndReport;
@@ -95,6 +96,8 @@ pub struct ReplicaManager {
     move_started: Notify,
     failed: FailedLogs,
     leaderless: Leaderless,
+    /// What the heartbeats say about the room of the log directories.
+    shortages: Mutex<Shortages>,
 }
 
 impl ReplicaManager {
@@ -120,6 +123,7 @@ impl ReplicaManager {
             move_started: Notify::new(),
             failed: FailedLogs::default(),
             leaderless: Leaderless::default(),
+            shortages: Mutex::default(),
         }
     }
 
@@ -269,8 +273,8 @@ impl ReplicaManager {
     }
 
     /// Waits until this broker has [log ends](Self::next_log_end_reports) of leaderless partitions
-    /// to report. An election may wait for them, so the caller sends a heartbeat early. Only one
-    /// task may wait.
+    /// to report, or a change of its disks' room. An election may wait for that, so the caller sends
+    /// a heartbeat early. Only one task may wait.
     pub async fn log_end_reports_due(&self) {
         self.leaderless.due.notified().await;
     }

@@ -13,6 +13,36 @@ impl LeaderState {
     /// the ISR the members that lack records and have not caught up for too long, and those that
     /// have become observers.
     pub fn on_lag_check(&mut self, log: LogOffsets, moment: &Moment<'_>) -> LeaderEffects {
+        let is_due = |state: &Self, broker: BrokerId| {
+            let progress = state.follower(broker).unwrap_or(&ReplicaProgress::UNKNOWN);
+            state.is_observer(broker) || !progress.is_caught_up(log.log_end_offset, moment)
+        };
+        self.shrink_isr(is_due, log, moment)
+    }
+
+    /// Stops waiting for a follower that lacks records and says that it cannot append them. It is
+    /// proposed for removal now, and not after `replica.lag.time.max.ms`. While another proposal is
+    /// pending, that is left to its next fetch.
+    pub(crate) fn on_blocked_follower(
+        &mut self,
+        follower: BrokerId,
+        log: LogOffsets,
+        moment: &Moment<'_>,
+    ) -> LeaderEffects {
+        if let Some(progress) = self.follower_mut(follower) {
+            progress.last_caught_up_ms = None;
+        }
+        self.shrink_isr(|_, broker| broker == follower, log, moment)
+    }
+
+    /// Proposes to remove from the ISR the followers for which `is_due` holds, unless a proposal is
+    /// pending.
+    fn shrink_isr(
+        &mut self,
+        is_due: impl Fn(&Self, BrokerId) -> bool,
+        log: LogOffsets,
+        moment: &Moment<'_>,
+    ) -> LeaderEffects {
         // The high watermark also waits for caught-up followers outside the ISR, and one of those
         // may have fallen behind by now.
         let high_watermark = self.next_high_watermark(log, moment);
@@ -23,14 +53,9 @@ impl LeaderState {
         if self.isr.pending().is_some() {
             return effects;
         }
-        let lags = |broker: BrokerId| {
-            let progress = self.follower(broker).unwrap_or(&ReplicaProgress::UNKNOWN);
-            !progress.is_caught_up(log.log_end_offset, moment)
-        };
+        let members = self.isr.committed().iter().copied();
         let (leaving, staying): (Vec<_>, Vec<_>) =
-            self.isr.committed().iter().copied().partition(|broker| {
-                *broker != self.local_broker && (self.is_observer(*broker) || lags(*broker))
-            });
+            members.partition(|broker| *broker != self.local_broker && is_due(self, *broker));
         if leaving.is_empty() {
             return effects;
         }

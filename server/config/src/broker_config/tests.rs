@@ -41,7 +41,7 @@ fn a_number_that_misses_the_requirement_of_its_row_is_refused() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 42] = [
+    const READ_BY_HAND: [&str; 43] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
@@ -69,6 +69,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "listeners",
         "log.cleaner.threads",
         "log.dir",
+        "log.dir.min.free.bytes",
         "log.dirs",
         "max.connections.per.ip.overrides",
         "process.memory.max.bytes",
@@ -295,7 +296,7 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 23] = [
+    const FOLLOWED_BY_A_PART: [&str; 24] = [
         "cordoned.log.dirs",
         "errors.deadletterqueue.auto.create.topics.enable",
         "errors.deadletterqueue.topic.name.prefix",
@@ -309,6 +310,7 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
         "log.cleaner.dedupe.buffer.size",
         "log.cleaner.io.max.bytes.per.second",
         "log.cleaner.threads",
+        "log.dir.min.free.bytes",
         "max.connection.creation.rate",
         "max.connections",
         "max.connections.per.ip",

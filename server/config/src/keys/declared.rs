@@ -111,6 +111,7 @@ settings! {
         "log.dir": List = "./highwater-data", in_kafka(Some("/tmp/kafka-logs")) => "Directory that holds the data; used when `log.dirs` is not set.";
         "cordoned.log.dirs": List = "", per_broker() => "Directories of `log.dirs` in which no new replicas are placed, or `*` for all of them.";
         "log.dir.failure.timeout.ms" as log_dir_failure_timeout_ms: Long = "30000", at_least(1) => "A broker stops if it cannot report a failed log to the controller for this long.";
+        "log.dir.min.free.bytes": Long = "-1", at_least(-1).cluster_wide() => "Free disk space below which producers' records are refused, so that groups, transactions, deletions and restarts still work. -1 is 64 MiB and 16 KiB for each replica, but at most a quarter of the disk. 0 turns the floor off.";
         "log.reserve.ahead.bytes" as log_reserve_ahead_bytes: Int = "134217728", at_least(0) => "Maximum disk space that is preallocated ahead of a busy partition's appends; 0 disables preallocation.";
         "log.writeback.bytes" as log_writeback_bytes: Int = "1048576", at_least(0) => "Appended data is written back to disk in chunks of this size; 0 leaves writeback to the operating system.";
         "log.recovery.mark.bytes" as log_recovery_mark_bytes: Int = "1048576", at_least(0) => "Approximate number of bytes per partition that log recovery checks after the broker was killed. A partition is also flushed in the background after 64 times this many bytes. 0 disables both.";

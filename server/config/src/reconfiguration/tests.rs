@@ -28,6 +28,8 @@ fn judge(config: &DynamicConfig, text: &str) -> Result<(), String> {
 fn update_modes_are_kafkas() {
     let mut kafkas = entries(include_str!("../update_modes.properties"));
     kafkas.remove("config.providers");
+    // Highwater's own.
+    kafkas.extend(entries("log.dir.min.free.bytes=cluster-wide"));
     for key in keys::all() {
         let mode = kafkas.remove(key.name);
         assert_eq!(
@@ -50,7 +52,10 @@ fn every_supported_dynamic_key_is_accepted_and_changes_the_configuration() {
          errors.deadletterqueue.auto.create.topics.enable=true",
     );
     let (config, none) = (node(""), Entries::new());
-    let others = || (config.share(), config.streams(), config.cleaner_threads());
+    let others = || {
+        let of_logs = (config.cleaner_threads(), config.min_free_bytes());
+        (config.share(), config.streams(), of_logs)
+    };
     let apply = |all: &Entries, this: &Entries| (config.apply(all, this), others());
     let before = (config.current(), others());
     for key in keys::all()

@@ -27,8 +27,12 @@ use highwater_config::DynamicConfig;
 use highwater_host::{clock, task};
 use highwater_replication::cluster::broker_changes::fence_broker;
 use highwater_replication::cluster::delegation_tokens::sweep_tokens;
-use highwater_replication::cluster::elect_leaders::{balance_leaders, elect_unclean_leaders};
+use highwater_replication::cluster::elect_leaders::{
+    balance_leaders_by_reports, elect_unclean_leaders,
+};
 use highwater_replication::cluster::features::{ControllerFeatures, finalize_added_features};
+use highwater_replication::cluster::full_disks::replace_full_leaders;
+use highwater_replication::cluster::liveness::BrokerLiveness;
 use highwater_replication::cluster::stalled_leaders::{replace_stalled_leaders, stalled_brokers};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord, ReplicationDefaults};
 use highwater_storage::BrokerId;
@@ -48,6 +52,9 @@ use crate::scram_notes::provide_salt_secret;
 
 /// The most elections in one pass, as in Kafka. If there may be more, the next pass follows at once.
 const MAX_ELECTIONS: usize = 1000;
+
+/// How often leaders on full disks are looked for, while there is such a disk.
+const FULL_DISK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Expired tokens that one pass removes, as in Kafka.
 const MAX_SWEPT_TOKENS: usize = 1000;
@@ -82,6 +89,7 @@ impl ControllerBackground {
         let current = config.current();
         let mut tasks = JoinSet::new();
         tasks.spawn(task::boxed(work.clone().check_sessions()));
+        tasks.spawn(task::boxed(work.clone().watch_full_disks()));
         tasks.spawn(task::boxed(work.clone().recover_partitions()));
         tasks.spawn(task::boxed(work.clone().finalize_features()));
         tasks.spawn(task::boxed(provide_salt_secret(controller.clone())));
@@ -91,7 +99,17 @@ impl ControllerBackground {
             let seconds = current.leader_imbalance_check_interval_seconds;
             tasks.spawn(task::boxed(every(millis(seconds.saturating_mul(1000)), {
                 let work = work.clone();
-                move || work.clone().run_elections("preferred", balance_leaders)
+                move || {
+                    work.clone()
+                        .run_elections("preferred", |image, defaults, liveness, _| {
+                            balance_leaders_by_reports(
+                                image,
+                                defaults,
+                                Some(liveness),
+                                MAX_ELECTIONS,
+                            )
+                        })
+                }
             })));
         }
         if current.delegation_token_secret().is_some() {
@@ -103,15 +121,19 @@ impl ControllerBackground {
         }
         let interval_ms = current.unclean_leader_election_interval_ms;
         tasks.spawn(task::boxed(every(millis(interval_ms), move || {
-            work.clone().run_elections("unclean", elect_unclean_leaders)
+            work.clone()
+                .run_elections("unclean", |image, defaults, _, _| {
+                    elect_unclean_leaders(image, defaults, MAX_ELECTIONS)
+                })
         })));
         Self { _tasks: tasks }
     }
 }
 
-/// A rule that elects at most the given number of leaders. It returns the records, and whether more elections may be
-/// due.
-type Elections = fn(&ClusterImage, &ReplicationDefaults, usize) -> (Vec<MetadataRecord>, bool);
+/// A rule that elects at most [`MAX_ELECTIONS`] leaders, at a time of the sessions' clock. It returns the records, and
+/// whether more elections may be due.
+type Elections =
+    fn(&ClusterImage, &ReplicationDefaults, &BrokerLiveness, i64) -> (Vec<MetadataRecord>, bool);
 
 impl Work {
     /// Fences brokers whose heartbeats have stopped, and replaces leaders whose brokers apply no metadata, forever. It
@@ -258,6 +280,32 @@ impl Work {
         }
     }
 
+    /// Moves leaderships away from full disks, forever. Costs nothing while there is none.
+    async fn watch_full_disks(self) {
+        let is_any_full = || {
+            let image = self.controller.committed().image();
+            self.controller.active_epoch().is_some_and(|epoch| {
+                (self.sessions).with(epoch, &image, |liveness, now_ms| {
+                    liveness.is_any_disk_full(now_ms)
+                })
+            })
+        };
+        let elections: Elections = |image, defaults, liveness, now_ms| {
+            let records = replace_full_leaders(image, defaults, liveness, MAX_ELECTIONS, now_ms);
+            let may_be_more = records.len() >= MAX_ELECTIONS;
+            (records, may_be_more)
+        };
+        loop {
+            self.sessions.until_disk_is_full().await;
+            while is_any_full() {
+                self.clone()
+                    .run_elections("away from full disks", elections)
+                    .await;
+                tokio::time::sleep(FULL_DISK_INTERVAL).await;
+            }
+        }
+    }
+
     /// Runs the unclean recovery of leaderless partitions, forever: whenever brokers report log ends, the metadata
     /// changes, or a wait for replicas is over.
     async fn recover_partitions(self) {
@@ -391,10 +439,13 @@ impl Work {
     /// Elects partition leaders with `elections`, at most `MAX_ELECTIONS` in each commit, until none are left, a commit
     /// fails, or this node is no longer the active controller. `kind` names the elections in the log.
     async fn run_elections(self, kind: &'static str, elections: Elections) {
-        while self.controller.active_epoch().is_some() {
-            let defaults = self.defaults();
+        while let Some(epoch) = self.controller.active_epoch() {
+            let (sessions, defaults) = (Arc::clone(&self.sessions), self.defaults());
             let elected = self.controller.commit(move |image, _| {
-                let (records, may_be_more) = elections(image, &defaults, MAX_ELECTIONS);
+                // A copy, so that heartbeats need not wait for the pass.
+                let (liveness, now_ms) =
+                    sessions.with(epoch, image, |liveness, now_ms| (liveness.clone(), now_ms));
+                let (records, may_be_more) = elections(image, &defaults, &liveness, now_ms);
                 Decision {
                     response: (records.len(), may_be_more),
                     records,

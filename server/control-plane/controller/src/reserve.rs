@@ -1,7 +1,7 @@
 //! Disk space that is set aside for a full disk. Deleting a topic, and starting the broker to do so, both write to the
 //! metadata log, and must still work then.
 //!
-//! A file of zeros holds the space. When a write that may use the reserve finds the disk full, the file is removed and
+//! A file of random bytes holds the space. When a write that may use the reserve finds the disk full, the file is removed and
 //! the write is retried. The controller creates the file again when there is space.
 
 use std::io::ErrorKind;
@@ -40,6 +40,8 @@ impl Room {
 pub(super) struct Reserve {
     path: PathBuf,
     is_held: bool,
+    /// The file has zeros, as earlier releases wrote it, which take no space on a file system that compresses.
+    is_compressible: bool,
     room: Room,
 }
 
@@ -51,10 +53,14 @@ impl Reserve {
         let is_held = path
             .metadata()
             .is_ok_and(|file| file.len() >= RESERVE_BYTES as u64);
+        let mut head = [1; 16];
+        let read = fs::open(&path).and_then(|file| fs::read_exact_at(&file, &mut head, 0));
+        let is_compressible = read.is_ok() && head == [0; 16];
         let room = Room(Arc::new(AtomicBool::new(true)));
         Self {
             path,
             is_held,
+            is_compressible,
             room,
         }
     }
@@ -84,9 +90,9 @@ impl Reserve {
         }
     }
 
-    /// Whether the reserve file exists, so that deleting it could make space on a full disk.
+    /// Whether the reserve file exists, and deleting it would make space on any full disk.
     pub(super) fn is_held(&self) -> bool {
-        self.is_held
+        self.is_held && !self.is_compressible
     }
 
     /// Deletes the reserve file, which frees its space.
@@ -103,27 +109,21 @@ impl Reserve {
     /// Whether more than [`AMPLE_BYTES`] are free. The reserve must not take the last space away from the partitions.
     fn has_free_space(&self) -> bool {
         let dir = self.path.parent().unwrap_or(&self.path);
-        fs::space(dir).is_ok_and(|space| space.usable_bytes > AMPLE_BYTES)
+        fs::writable_space(dir).is_ok_and(|space| space.usable_bytes > AMPLE_BYTES)
     }
 
     /// Creates the reserve file if it is missing and the disk has ample space. A failure is only logged, as the caller
     /// tries again later.
     pub(super) fn hold(&mut self) {
-        if self.is_held || !self.has_free_space() {
+        if self.is_held() || !self.has_free_space() {
             return;
         }
-        let written = fs::create(&self.path).and_then(|file| {
-            fs::write_all(&file, &vec![0; RESERVE_BYTES])?;
-            // Space is reserved on some file systems only when it is on disk.
-            fs::sync_data(&file)
-        });
-        match written {
-            Ok(()) => self.is_held = true,
-            Err(error) => {
-                tracing::debug!(%error, "cannot reserve spare disk space for the metadata log");
-                // A partial file would use up the last space without counting as a reserve.
-                let _ = fs::remove_file(&self.path);
-            }
+        let written = fs::create(&self.path).and_then(|file| fs::occupy(&file, RESERVE_BYTES));
+        (self.is_held, self.is_compressible) = (written.is_ok(), false);
+        if let Err(error) = written {
+            tracing::debug!(%error, "cannot reserve spare disk space for the metadata log");
+            // A partial file would use up the last space without counting as a reserve.
+            let _ = fs::remove_file(&self.path);
         }
     }
 }
@@ -170,6 +170,19 @@ mod tests {
         assert_eq!(tries, 1);
         reserve.hold();
         assert!(Reserve::new(dir.path()).is_held);
+    }
+
+    #[test]
+    fn the_reserve_cannot_be_compressed_even_if_an_earlier_release_has_made_it() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = dir.path().join(FILE_NAME);
+        std::fs::write(&file, vec![0; RESERVE_BYTES]).expect("written");
+        let mut reserve = Reserve::new(dir.path());
+        assert!(reserve.is_held && !reserve.is_held());
+        reserve.hold();
+        let bytes = std::fs::read(&file).expect("read");
+        let words = std::collections::BTreeSet::from_iter(bytes.chunks(8));
+        assert_eq!(words.len(), RESERVE_BYTES / 8);
     }
 
     #[test]

@@ -3,8 +3,10 @@
 use std::io::IoSlice;
 
 use super::walk::Stop;
+use crate::free_space::Appender;
 use crate::log::CompactionError;
 use crate::log::throttle::Throttle;
+use crate::log_dir::LogDir;
 use crate::record_batch::BatchHeader;
 use crate::segment::{IndexBuilder, Segment};
 
@@ -14,10 +16,10 @@ const WRITE_BUFFER_BYTES: usize = 1 << 20;
 /// The buffered writer of a compacted segment and its sparse indexes.
 pub(super) struct Output<'a> {
     segment: &'a Segment,
+    log_dir: &'a LogDir,
     buffer: Vec<u8>,
     index_builder: IndexBuilder,
     index_interval_bytes: u32,
-    writeback_bytes: u32,
     throttle: &'a Throttle,
 }
 
@@ -27,7 +29,7 @@ impl<'a> Output<'a> {
     pub(super) fn new(
         segment: &'a Segment,
         index_interval_bytes: u32,
-        writeback_bytes: u32,
+        log_dir: &'a LogDir,
         throttle: &'a Throttle,
     ) -> Self {
         Self {
@@ -35,7 +37,7 @@ impl<'a> Output<'a> {
             buffer: Vec::new(),
             index_builder: IndexBuilder::new(),
             index_interval_bytes,
-            writeback_bytes,
+            log_dir,
             throttle,
         }
     }
@@ -63,11 +65,13 @@ impl<'a> Output<'a> {
 
     /// Writes the buffered batches to the segment's file, and charges them to the throttle.
     fn write(&mut self) -> Result<(), CompactionError> {
+        self.log_dir.claim(Appender::Essential, self.buffer.len())?;
         self.segment
             .write_at_end(&mut [IoSlice::new(&self.buffer)])?;
         self.segment
             .publish_size(self.segment.size() + self.buffer.len() as u32);
-        self.segment.start_writeback(self.writeback_bytes);
+        self.segment
+            .start_writeback(self.log_dir.upkeep.writeback_bytes());
         let paid = self.throttle.pay(self.buffer.len());
         self.buffer.clear();
         Ok(paid?)

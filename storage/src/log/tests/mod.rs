@@ -9,6 +9,7 @@ mod disk_full;
 mod epochs;
 mod evicted_producers;
 mod failed_flush;
+mod floor;
 mod full_index;
 mod holes;
 mod kept;

@@ -80,6 +80,30 @@ async fn a_leader_whose_log_fails_hands_over_and_nothing_committed_is_lost() {
     ));
 }
 
+#[tokio::test(start_paused = true)]
+async fn no_write_waits_for_a_follower_whose_log_has_failed() {
+    let cluster = Cluster::start();
+    cluster.name_directories();
+    cluster.create_topic(&ALL);
+    cluster.produce_all(B1).await;
+    cluster.until_same_logs(&ALL).await;
+    let changed = cluster.replicas(B3).context().places_changed();
+    cluster.partition(B3).log().set_failed(failure());
+    changed.await;
+    assert_eq!(cluster.tell_directories(B3), 1);
+    assert_eq!(cluster.isr(), [B1, B2]);
+    // The clock is the runtime's, which moves only while all tasks wait.
+    let lag_ms = cluster
+        .replicas(B1)
+        .context()
+        .settings()
+        .replica_lag_time_max_ms;
+    let written = cluster.produce_all(B1);
+    tokio::time::timeout(Duration::from_millis(lag_ms.unsigned_abs() / 2), written)
+        .await
+        .expect("committed before the follower counts as lagging");
+}
+
 /// Raises its flag at each write, and stops the write until the test has lowered it.
 struct HangingWrite(AtomicBool);
 

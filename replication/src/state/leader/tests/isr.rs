@@ -340,3 +340,31 @@ fn the_low_watermark_is_the_latest_start_that_all_live_replicas_have() {
     assert_eq!(leading.state.low_watermark(4, |_| true), 0);
     assert_eq!(leading.state.low_watermark(4, |_| false), 4);
 }
+
+#[test]
+fn a_follower_that_cannot_append_leaves_at_once_and_stays_out() {
+    // With all three needed, the high watermark stays where the follower is.
+    let mut leading = Leading::new(ALL, 3, offsets(0, 0));
+    leading.fetch(B3, 0);
+    leading.append(10);
+    let log = leading.log;
+    let effects = with_moment!(leading, |moment| leading
+        .state
+        .on_blocked_follower(B3, log, &moment));
+    let proposal = effects.proposal.expect("B3 leaves");
+    assert_eq!(members(&proposal).len(), 2);
+    assert_eq!(leading.state.isr().leaving(), [B3]);
+    leading.told(1, 2, &[B1, B2]);
+    let fetch = FollowerFetch {
+        replica: B3,
+        broker_epoch: BrokerEpoch(30),
+        fetch_offset: 0,
+        log_start_offset: 0,
+    };
+    for is_blocked in [true, false] {
+        let effects = with_moment!(leading, |moment| {
+            (leading.state).on_fetch(&fetch, is_blocked, LeaderEpoch(1), 10, log, &moment)
+        });
+        assert_eq!(effects.expect("noted").proposal.is_none(), is_blocked);
+    }
+}

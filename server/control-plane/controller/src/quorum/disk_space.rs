@@ -73,7 +73,7 @@ impl DiskSpace {
         } else {
             AMPLE_BYTES
         };
-        let has_space = fs::space(self.log.dir()).is_ok_and(|it| it.usable_bytes > needed);
+        let has_space = fs::writable_space(self.log.dir()).is_ok_and(|it| it.usable_bytes > needed);
         if has_space != had_room {
             self.room.set(has_space && self.reserve(0, false).is_ok());
         }

@@ -15,6 +15,7 @@ use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_host::clock::now_ms;
 use highwater_host::{clock, task};
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
+use highwater_replication::cluster::full_disks::MEASURE_INTERVAL_MS;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -62,10 +63,17 @@ impl Background {
         };
         let first = millis(config.log_initial_task_delay_ms);
         let interval = millis(config.log_retention_check_interval_ms);
-        background.every("retention", first, interval, |replicas| {
-            for topic_partition in replicas.logs().run_retention(now_ms()) {
-                tracing::debug!(%topic_partition, "retention advanced the log start offset");
+        background.every("retention", first, interval, run_retention);
+        // Producers do not wait for the next regular run after an operator has lowered a retention.
+        let name = "retention on full disks";
+        background.every(name, first, HOUSEKEEPING_INTERVAL, |replicas| {
+            if replicas.shortages().is_any_full() {
+                run_retention(replicas);
             }
+        });
+        let interval = millis(MEASURE_INTERVAL_MS);
+        background.every("free space", Duration::ZERO, interval, |replicas| {
+            replicas.look_for_space()
         });
         let checkpoints = [
             i64::from(config.log_flush_offset_checkpoint_interval_ms),
@@ -104,7 +112,6 @@ impl Background {
         let name = "offline partitions";
         background.every(name, interval, interval, |replicas| {
             replicas.reopen_offline(now_ms());
-            replicas.look_for_space();
         });
         background
     }
@@ -244,6 +251,12 @@ impl Background {
                 "a periodic background task is still running; shutting down without waiting for it"
             );
         }
+    }
+}
+
+fn run_retention(replicas: &Arc<ReplicaManager>) {
+    for topic_partition in replicas.logs().run_retention(now_ms()) {
+        tracing::debug!(%topic_partition, "retention advanced the log start offset");
     }
 }
 

@@ -220,6 +220,7 @@ pub(super) fn apply_dynamic_config(
 pub(super) fn configure_logs(logs: &LogManager, config: &DynamicConfig) {
     logs.reconfigure(config.current().log_manager());
     logs.set_cordoned(&config.cordoned_log_dirs());
+    logs.set_min_free_bytes(config.min_free_bytes());
     logs.set_cleaner_threads(config.cleaner_threads());
 }
 

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use bytes::Bytes;
 use highwater_replication::runtime::leader_endpoint::{
     FetchPartition, FetchRequest, ReplicaOffset,
 };
+use highwater_replication::state::follower::BLOCKED_TAG;
 use highwater_storage::{BrokerId, LeaderEpoch};
 use kafka_protocol::messages::fetch_request::{self, FetchTopic, ForgottenTopic, ReplicaState};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -54,6 +56,7 @@ pub(super) fn fetch(request: FetchRequest) -> messages::FetchRequest {
         .with_session_epoch(request.session_epoch)
         .with_topics(topics.collect())
         .with_forgotten_topics_data(forgotten.collect())
+        .with_unknown_tagged_field(BLOCKED_TAG, Bytes::new())
 }
 
 fn fetch_partition(partition: &FetchPartition) -> fetch_request::FetchPartition {

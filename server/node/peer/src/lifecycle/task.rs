@@ -53,7 +53,7 @@ pub struct BrokerLifecycle {
     /// Why the registration was refused last.
     refusal: Mutex<Arc<str>>,
     started: Instant,
-    /// The replicas whose log ends the heartbeats report.
+    /// The replicas whose log ends and full disks the heartbeats report.
     replicas: OnceLock<Arc<ReplicaManager>>,
     /// The source of the cordoned directories that the heartbeats report.
     directories: OnceLock<Arc<ReplicaManager>>,
@@ -270,6 +270,8 @@ impl BrokerLifecycle {
                         gives_way = (gives_way && is_behind())
                             || self.replicas.get().is_some_and(|it| it.wants_fence());
                         let (log_ends, intact) = self.log_ends().unzip();
+                        let shortages = (self.replicas.get())
+                            .and_then(|replicas| replicas.shortages().encode());
                         let request = BrokerHeartbeatRequest {
                             broker_id: id,
                             broker_epoch,
@@ -281,6 +283,7 @@ impl BrokerLifecycle {
                             cordoned_log_dirs: cordoned.clone(),
                             log_ends,
                             intact,
+                            shortages: shortages.map(|field| Opaque(field.into())),
                         };
                         Box::pin(async move { answered(channel.call(&request).await) })
                     }

@@ -38,7 +38,7 @@ COMPLETE = {"OffsetCommitResponse", "OffsetFetchResponse"}
 OWN_FIELDS = {
     "WritableTxnMarkerTopic": {"Stamp": 0x4857, "Outcomes": 0x4858},
     "WritableTxnMarkerPartitionResult": {"Ended": 0x4857},
-    "BrokerHeartbeatRequest": {"LogEnds": 0x4858, "Intact": 0x4859},
+    "BrokerHeartbeatRequest": {"LogEnds": 0x4858, "Intact": 0x4859, "Shortages": 0x485A},
     "ReadStateSummaryData.PartitionData": {"LogEpochs": 0x4857},
 }
 TYPES = {

@@ -341,6 +341,7 @@ pub mod broker_heartbeat_request {
             1 => cordoned_log_dirs: Option<Vec<Uuid>>, in [2..];
             18520 => log_ends: Option<Opaque>;
             18521 => intact: Option<Opaque>;
+            18522 => shortages: Option<Opaque>;
         ]
     }
 }

@@ -9,7 +9,7 @@ use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ReplicationDefaults;
 use highwater_replication::cluster::elect_leaders::{
-    ElectionType, TopicElections, elect_leaders_by_log_ends,
+    ElectionType, TopicElections, elect_leaders_by_reports,
 };
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
@@ -57,11 +57,24 @@ async fn elect(
             timeout_ms -= wait_ms;
         }
     }
-    let sessions = Arc::clone(&part.broker_sessions);
+    let (sessions, epoch) = (
+        Arc::clone(&part.broker_sessions),
+        part.controller.active_epoch(),
+    );
     let submitted = submit_within(part, timeout_ms, move |image| {
         let partitions = partitions.as_deref();
+        let liveness =
+            epoch.map(|epoch| sessions.with(epoch, image, |liveness, _| liveness.clone()));
+        let liveness = liveness.as_ref();
         sessions.log_ends().with(image, |recovery| {
-            elect_leaders_by_log_ends(image, &defaults, recovery, election_type, partitions)
+            elect_leaders_by_reports(
+                image,
+                &defaults,
+                recovery,
+                liveness,
+                election_type,
+                partitions,
+            )
         })
     });
     Ok(submitted.await?)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use highwater_controller::replication_defaults;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::cordon::cordon_record;
+use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::cluster::heartbeat::{
     BrokerControlState, BrokerHeartbeat, broker_heartbeat,
 };
@@ -37,6 +38,7 @@ pub(super) async fn handle(
     };
     let log_ends = request.log_ends.as_ref().map_or(&[][..], |field| &field.0);
     let intact = request.intact.as_ref().map_or(&[][..], |field| &field.0);
+    let shortages = request.shortages.as_ref().map_or(&[][..], |field| &field.0);
     let cordoned = if ctx.api_version >= CORDONS {
         request.cordoned_log_dirs.clone()
     } else {
@@ -47,12 +49,18 @@ pub(super) async fn handle(
     let reports = decode_reports(log_ends)
         .and_then(|reports| decode_intact(reports, intact))
         .map_err(|_| ResponseError::InvalidRequest)?;
+    let shortages = Shortages::decode(shortages).map_err(|_| ResponseError::InvalidRequest)?;
+    let is_full = shortages.is_any_full();
     let (id, epoch) = (heartbeat.id, heartbeat.epoch);
     // Renews the session before the heartbeat is queued, so that a busy controller does not take its brokers for dead.
     with_sessions(part, |liveness, image, now_ms| {
         let offset = heartbeat.current_metadata_offset;
         liveness.on_heartbeat(image, id, epoch, offset, now_ms);
+        liveness.on_shortages(id, epoch, shortages, now_ms);
     })?;
+    if is_full {
+        part.broker_sessions.on_full_disk();
+    }
     let defaults = replication_defaults(&part.config.current());
     let sessions = Arc::clone(&part.broker_sessions);
     let submitted = commit(&part.controller, move |image| {

@@ -30,6 +30,8 @@ const MAX_BYTES_FOR_READ_AHEAD: usize = 16 << 20;
 pub(super) struct Reader {
     /// The follower's broker id and broker epoch; `None` for a consumer.
     pub follower: Option<(BrokerId, BrokerEpoch)>,
+    /// Whether a partition's limit of 0 bytes says that the follower cannot append to it.
+    pub reports_blocked: bool,
     /// The offset up to which the reader may see records.
     pub isolation: ReadIsolation,
     /// Whether only a leader may serve the reader: fetching from followers needs v11.
@@ -346,7 +348,8 @@ fn read(
                 fetch,
                 is_first_look: pass == Pass::First,
             };
-            partition.read_for_follower(request, follower)
+            let can_append = !reader.reports_blocked || target.max_bytes != 0;
+            partition.serve_follower(request, follower, can_append)
         }
     };
     read.map_err(|error| {

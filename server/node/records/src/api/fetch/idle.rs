@@ -22,6 +22,7 @@ impl Fetch {
         };
         let Reader {
             follower,
+            reports_blocked: _,
             isolation,
             leader_only,
             is_debugging,

@@ -35,6 +35,7 @@ use highwater_host::{clock, task};
 use highwater_network::RequestContext;
 use highwater_quotas::QuotaKind;
 use highwater_replication::runtime::read::ReadIsolation;
+use highwater_replication::state::follower::BLOCKED_TAG;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
 use highwater_storage::{BrokerEpoch, BrokerId, TopicId};
 use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
@@ -379,6 +380,7 @@ fn reader(request: &FetchRequest, version: i16) -> Reader {
     };
     Reader {
         follower: (replica_id >= 0).then_some((BrokerId(replica_id), broker_epoch)),
+        reports_blocked: request.unknown_tagged_fields.contains_key(&BLOCKED_TAG),
         isolation: isolation(replica_id, request.isolation_level),
         leader_only: version < RACK_ID_FROM,
         is_debugging: replica_id == DEBUGGING_CONSUMER,

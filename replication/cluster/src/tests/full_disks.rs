@@ -1,0 +1,84 @@
+//! Leaderships on disks that are short of space.
+
+use highwater_types::Room::{self, Ample, Full, Low};
+
+use super::super::elect_leaders::balance_leaders_by_reports;
+use super::super::full_disks::{Shortages, replace_full_leaders};
+use super::super::liveness::{BrokerLiveness, LivenessConfig};
+use super::*;
+
+const LATER_MS: i64 = 2000;
+
+/// A controller to which brokers 1, 2 and so on have reported these rooms at time 0.
+fn reported(image: &ClusterImage, rooms: &[Room]) -> BrokerLiveness {
+    let mut liveness = BrokerLiveness::new(LivenessConfig::new(9000), image, 0);
+    for (id, room) in (1..).zip(rooms) {
+        let sent = Shortages::from_iter([(directory(id), *room)]).encode();
+        let shortages = Shortages::decode(&sent.unwrap_or_default()).expect("as encoded");
+        let broker = image.broker(BrokerId(id)).expect("registered");
+        liveness.on_shortages(broker.id, broker.epoch, shortages, 0);
+    }
+    liveness
+}
+
+fn three_replicas() -> ClusterImage {
+    with_replicas(&cluster_of(&[1, 2, 3]), "t", &[&[1, 2, 3]], &[])
+}
+
+fn after_pass(image: &ClusterImage, rooms: &[Room], now_ms: i64) -> ClusterImage {
+    let records = replace_full_leaders(image, &RULES, &reported(image, rooms), 10, now_ms);
+    if records.is_empty() {
+        image.clone()
+    } else {
+        apply(image, &records)
+    }
+}
+
+#[test]
+fn a_full_leader_is_replaced_only_by_a_replica_that_is_known_to_have_room() {
+    let image = three_replicas();
+    for (rooms, leader) in [
+        (&[Full, Ample, Ample][..], 2),
+        (&[Full, Low, Ample], 3),
+        (&[Full, Full, Low], 1),
+        (&[Full], 1),
+        (&[Low, Ample, Ample], 1),
+    ] {
+        let (isr, _, _, elected, ..) = state(&after_pass(&image, rooms, LATER_MS));
+        assert_eq!((isr, elected), (vec![1, 2, 3], leader), "{rooms:?}");
+    }
+}
+
+#[test]
+fn the_other_brokers_get_time_to_report_that_they_are_full_too() {
+    let image = after_pass(&three_replicas(), &[Full, Ample, Ample], 1000);
+    assert_eq!(partition(&image).leader, Some(BrokerId(1)));
+}
+
+#[test]
+fn a_shorter_log_with_room_never_replaces_a_full_one() {
+    let unclean = [("unclean.leader.election.enable", "true")];
+    let image = with_replicas(&cluster_of(&[1, 2, 3]), "t", &[&[1, 3, 2]], &unclean);
+    let image = after_pass(
+        &unfence(&fence(&image, 3), 3),
+        &[Full, Full, Ample],
+        LATER_MS,
+    );
+    assert_eq!(partition(&image).leader, Some(BrokerId(1)));
+    assert_eq!(partition(&fence(&image, 1)).leader, Some(BrokerId(2)));
+}
+
+#[test]
+fn a_preferred_leader_returns_only_with_as_much_room_as_the_current_one() {
+    let image = after_pass(&three_replicas(), &[Full, Ample, Ample], LATER_MS);
+    for (rooms, returns) in [
+        ([Full, Ample], false),
+        ([Low, Ample], false),
+        ([Ample, Ample], true),
+        ([Full, Full], true),
+    ] {
+        let liveness = reported(&image, &rooms);
+        let (records, _) = balance_leaders_by_reports(&image, &RULES, Some(&liveness), 10);
+        assert_eq!(!records.is_empty(), returns, "{rooms:?}");
+    }
+}

@@ -1,0 +1,197 @@
+//! Measures the free space of a log directory, and admits appends by [the floor](crate::free_space).
+//!
+//! An append only counts down an allowance. The file system is asked when that is used up, and at each periodic look.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize};
+
+use highwater_host::{aside, fs};
+use highwater_types::Room;
+use parking_lot::Mutex;
+
+use super::LogDir;
+use crate::errors::StorageError;
+use crate::free_space::{Appender, Floor, FreeSpace, NoSpace};
+use crate::log_config::LogConfig;
+use crate::segment::Segment;
+
+const TRIAL_FILE: &str = ".trial";
+
+/// The state of a directory's free space, with copies of what each append reads.
+#[derive(Debug)]
+pub(super) struct Space {
+    state: Mutex<FreeSpace>,
+    stopped: AtomicUsize,
+    allowance: AtomicI64,
+    /// Preallocation has failed since the last look. Smaller writes may well succeed.
+    is_short: AtomicBool,
+}
+
+impl Space {
+    pub(super) fn new() -> Self {
+        Self {
+            state: Mutex::new(FreeSpace::new()),
+            stopped: AtomicUsize::new(0),
+            allowance: AtomicI64::new(0),
+            is_short: AtomicBool::new(false),
+        }
+    }
+}
+
+impl LogDir {
+    /// Takes `bytes` of the free space for `appender`. Waits for the disk only when the allowance is used up.
+    ///
+    /// # Errors
+    /// One that [is a full disk](StorageError::is_storage_full) and names the setting.
+    pub(crate) fn claim(&self, appender: Appender, bytes: usize) -> Result<(), StorageError> {
+        if self.claim_from_allowance(appender, bytes) {
+            return Ok(());
+        }
+        if !appender.is_among(self.space.stopped.load(Relaxed)) {
+            aside::run(|| self.measure());
+            // The measurement does not show this write yet.
+            self.space.allowance.fetch_sub(bytes as i64, Relaxed);
+        }
+        let admitted = self.space.state.lock().admit(appender, bytes as u64);
+        admitted.map_err(|refusal| {
+            let error = io::Error::new(io::ErrorKind::StorageFull, refusal);
+            StorageError::io("append in", &self.path, error)
+        })
+    }
+
+    /// Like [`Self::claim`], but says no where that would have to measure.
+    pub(crate) fn claim_from_allowance(&self, appender: Appender, bytes: usize) -> bool {
+        !appender.is_among(self.space.stopped.load(Relaxed))
+            && self.space.allowance.fetch_sub(bytes as i64, Relaxed) >= bytes as i64
+    }
+
+    /// Creates a segment in `dir`. With a floor, `preallocate` has effect only while the disk can spare a whole segment.
+    pub(crate) fn create_segment(
+        &self,
+        dir: &Arc<Path>,
+        base_offset: i64,
+        suffix: &str,
+        config: &LogConfig,
+    ) -> Result<Segment, StorageError> {
+        let create = || Segment::create_with_suffix(dir, base_offset, suffix, config);
+        if !config.preallocate || !self.space.state.lock().has_floor() {
+            return create();
+        }
+        self.measure();
+        let can_spare = (self.space.state.lock()).can_spare(config.segment_bytes.into());
+        match can_spare.then(create) {
+            Some(Err(error)) if error.is_storage_full() => self.note_shortage(),
+            Some(created) => return created.inspect(|_| self.measure()),
+            None => {}
+        }
+        Segment::create_unreserved(dir, base_offset, suffix, config)
+    }
+
+    pub(crate) fn set_floor(&self, floor: Floor) {
+        self.update_space(|space| space.set_floor(floor));
+        self.space.allowance.store(0, Relaxed);
+    }
+
+    /// Marks the directory as full if `error`, of a real write, says that the disk is.
+    pub(crate) fn note_error(&self, error: &StorageError) {
+        if error.is_storage_full() && !is_refusal(error) {
+            self.update_space(FreeSpace::on_write_failed);
+        }
+    }
+
+    /// Has all space that is reserved or waits for its deletion freed, and refuses nobody.
+    pub(crate) fn note_shortage(&self) {
+        if !self.space.is_short.swap(true, Relaxed) {
+            self.upkeep.steps.wake();
+        }
+    }
+
+    /// Whether the floor is reached, or a write has found the disk full and no trial write has succeeded since.
+    pub(crate) fn is_full(&self) -> bool {
+        self.space.is_short.load(Relaxed) || self.room() == Room::Full
+    }
+
+    pub(crate) fn room(&self) -> Room {
+        self.space.state.lock().room()
+    }
+
+    /// The periodic look at a directory of a broker with so many `logs`. If it is full, this removes all files that wait
+    /// for that. Then it measures, and makes the trial write that is due.
+    pub(crate) fn look_at_space(&self, logs: usize) {
+        self.space.state.lock().set_logs(logs);
+        if self.is_full() {
+            self.unlink_deleted(i64::MAX);
+        }
+        self.space.is_short.store(false, Relaxed);
+        self.measure();
+        let Some(bytes) = self.space.state.lock().on_look() else {
+            return;
+        };
+        match self.write_trial(bytes) {
+            Ok(()) => self.update_space(FreeSpace::on_trial_written),
+            Err(error) if error.is_storage_full() => {}
+            Err(error) => tracing::warn!(%error, "cannot try whether the disk has space again"),
+        }
+    }
+
+    /// Lets appends go on at once if the removal of files has made room.
+    pub(super) fn on_files_removed(&self) {
+        self.space.state.lock().on_files_removed();
+        self.measure();
+    }
+
+    fn measure(&self) {
+        let measured = fs::writable_space(&self.path).inspect_err(|error| {
+            tracing::debug!(log_dir = %self.path.display(), %error, "no floor: the free disk space is unknown");
+        });
+        let measured = measured
+            .ok()
+            .map(|disk| (disk.total_bytes, disk.usable_bytes));
+        self.update_space(|space| {
+            space.on_measured(measured);
+            let allowance = i64::try_from(space.allowance()).unwrap_or(i64::MAX);
+            self.space.allowance.store(allowance, Relaxed);
+        });
+    }
+
+    /// Applies `change`, and reports a disk that has become full or has space again.
+    fn update_space(&self, change: impl FnOnce(&mut FreeSpace)) {
+        let (before, now) = {
+            let mut space = self.space.state.lock();
+            let before = space.refusal();
+            change(&mut space);
+            self.space.stopped.store(space.stopped(), Relaxed);
+            (before, space.refusal())
+        };
+        let log_dir = self.path.display();
+        match (before, now) {
+            (None, Some(refusal)) => {
+                tracing::warn!(%log_dir, "{refusal}");
+                // The upkeep that this wakes releases reserved space.
+                self.upkeep.steps.wake();
+            }
+            (Some(_), None) => tracing::info!(%log_dir, "disk space is available again"),
+            _ => {}
+        }
+    }
+
+    /// Writes `bytes` to the disk, and frees them again.
+    fn write_trial(&self, bytes: u64) -> Result<(), StorageError> {
+        let path = self.path.join(TRIAL_FILE);
+        let written = fs::create(&path).and_then(|file| {
+            // Without a name, the file outlasts no crash.
+            fs::remove_file(&path)?;
+            fs::occupy(&file, bytes as usize)
+        });
+        written.map_err(|error| StorageError::io("write", &path, error))
+    }
+}
+
+/// Whether `error` comes from [`LogDir::claim`], and not from the disk.
+fn is_refusal(error: &StorageError) -> bool {
+    matches!(error, StorageError::Io { source, .. }
+        if source.get_ref().is_some_and(|cause| cause.is::<NoSpace>()))
+}

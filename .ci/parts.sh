@@ -15,8 +15,8 @@ parts=(library cluster security tools drill clients loads optimised memory simul
 gate_cli=(stored_data:: recovery::)
 gate_clients=(confluent ::librdkafka durability::{full_disk,members_go_on,topics_configs} java_tools::topics::)
 drills=relay_drills::
-# What the suite cluster has beside replication and the quorum.
-beside_replication=(schema_registry:: metrics:: mixed:: other_systems:: group_coordinator:: share_groups:: tools::)
+# What the suite cluster has beside replication and the quorum, and its real file systems.
+beside_replication=(full_disks:: schema_registry:: metrics:: mixed:: other_systems:: group_coordinator:: share_groups:: tools::)
 demonstrations=the_demonstrations_hold
 long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atomic} memory::
   schema_registry::{connections::stalled_uploads_and,topic::a_topic_that_exceeds_the_memory})

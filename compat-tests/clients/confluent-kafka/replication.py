@@ -9,7 +9,7 @@ import threading
 import time
 from collections import Counter
 
-from confluent_kafka import Producer
+from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient
 
 
@@ -78,6 +78,26 @@ def background(bootstrap, topic, partition, size, per_second):
             deliveries.report()
     deliveries.producer.flush(150)
     deliveries.report()
+
+
+def fill_in_transaction(bootstrap: str, topic: str) -> None:
+    """Fills the disks while a transaction is open. Then commits it, and reads its record with a new group."""
+    payer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "payer", "transaction.timeout.ms": 300_000})
+    payer.init_transactions(60)
+    payer.begin_transaction()
+    payer.produce(topic, b"paid")
+    assert payer.flush(60) == 0
+    bulk = Deliveries(bootstrap, **{"enable.idempotence": False, "retries": 0})
+    while not bulk.errors:
+        bulk.send(topic, bytes(200_000))
+        bulk.producer.flush()
+    payer.commit_transaction(60)
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "late", "auto.offset.reset": "earliest"})
+    consumer.subscribe([topic])
+    record = consumer.poll(60)
+    (committed,) = consumer.commit(record, asynchronous=False)
+    assert committed.error is None, committed.error
+    say(error=",".join(bulk.errors), read=record.value().decode(), committed=committed.offset)
 
 
 def observe(bootstrap, topic):

@@ -34,7 +34,7 @@ pub use leader_log::LeaderLog;
 pub use network::{Link, Network};
 pub use options::{ClusterOptions, Shape};
 pub use release::Voters;
-pub use small_disk::SmallDisk;
+pub use small_disk::{FileSystem, SmallDisk};
 use tempfile::TempDir;
 pub use view::{PartitionView, Quorum};
 
@@ -118,8 +118,8 @@ impl Cluster {
             let own = folder.path().join(format!("node-{id}"));
             let data = own.join("data");
             std::fs::create_dir(&own)?;
-            if let Some(mebibytes) = options.disk_mib {
-                disks.insert(id, SmallDisk::mount(&data, mebibytes)?);
+            if let Some((file_system, mebibytes)) = options.disks {
+                disks.insert(id, SmallDisk::mount_as(file_system, &data, mebibytes)?);
             }
             let mut properties = options.properties.clone();
             let mut set = |key: &str, value: String| properties.insert(key.to_owned(), value);

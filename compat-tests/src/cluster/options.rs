@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
 
+use super::FileSystem;
 use crate::apache_kafka::JvmStart;
 use crate::broker::BrokerKind;
 use crate::security::Access;
@@ -77,7 +78,7 @@ pub struct ClusterOptions {
     pub(super) round_trip: Duration,
     pub(super) access: Option<Access>,
     pub(super) clocks: bool,
-    pub(super) disk_mib: Option<u32>,
+    pub(super) disks: Option<(FileSystem, u32)>,
     pub(super) heap_mib: u32,
     pub(super) start: JvmStart,
 }
@@ -118,7 +119,7 @@ impl ClusterOptions {
             round_trip: Duration::ZERO,
             access: None,
             clocks: false,
-            disk_mib: None,
+            disks: None,
             heap_mib: 256,
             start: JvmStart::Quick,
         }
@@ -210,8 +211,14 @@ impl ClusterOptions {
 
     /// Gives each node a [`super::SmallDisk`] of so many MiB, which only root may.
     #[must_use]
-    pub fn with_small_disks(mut self, mebibytes: u32) -> Self {
-        self.disk_mib = Some(mebibytes);
+    pub fn with_small_disks(self, mebibytes: u32) -> Self {
+        self.with_disks(FileSystem::Tmpfs, mebibytes)
+    }
+
+    /// As [`Self::with_small_disks`], with another file system.
+    #[must_use]
+    pub fn with_disks(mut self, file_system: FileSystem, mebibytes: u32) -> Self {
+        self.disks = Some((file_system, mebibytes));
         self
     }
 

@@ -1,4 +1,4 @@
-//! A disk of a node's own that can be filled: a file system in memory, which only root may mount.
+//! A disk of a node's own that can be filled, and which only root may mount.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
@@ -7,9 +7,20 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use rustix::fs::FallocateFlags;
 
 /// Takes the rest of the space.
 const FILLER: &str = "filler";
+/// Makes the disk smaller.
+const BALLAST: &str = "ballast";
+
+/// What a small disk is formatted with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FileSystem {
+    Tmpfs,
+    Ext4,
+    Xfs,
+}
 
 /// A mounted file system of limited size; it is unmounted when this is dropped.
 #[derive(Debug)]
@@ -29,19 +40,51 @@ impl SmallDisk {
     /// # Errors
     /// When this user may not mount.
     pub fn mount(at: &Path, mebibytes: u32) -> Result<Self> {
+        Self::mount_as(FileSystem::Tmpfs, at, mebibytes)
+    }
+
+    /// As [`Self::mount`], with any file system.
+    ///
+    /// # Errors
+    /// When this user may not mount, or the program that formats is missing.
+    pub fn mount_as(file_system: FileSystem, at: &Path, mebibytes: u32) -> Result<Self> {
         fs::create_dir_all(at)?;
-        let size = format!("size={mebibytes}m");
         let mut mount = Command::new("mount");
-        mount.args(["-t", "tmpfs", "-o", &size, "highwater-small-disk"]);
-        let output = mount.arg(at).output().context("cannot run mount")?;
-        ensure!(
-            output.status.success(),
-            "cannot mount a small disk, which only root may: {}",
-            String::from_utf8_lossy(&output.stderr).trim()
-        );
+        let format = match file_system {
+            FileSystem::Tmpfs => None,
+            FileSystem::Ext4 => Some("mkfs.ext4"),
+            FileSystem::Xfs => Some("mkfs.xfs"),
+        };
+        // The loop device keeps the image when its name has gone.
+        let image = tempfile::NamedTempFile::new()?;
+        if let Some(format) = format {
+            image.as_file().set_len(u64::from(mebibytes) << 20)?;
+            run(Command::new(format).arg("-q").arg(image.path()))?;
+            mount.args(["-o", "loop"]).arg(image.path());
+        } else {
+            let size = format!("size={mebibytes}m");
+            mount.args(["-t", "tmpfs", "-o", &size, "highwater-small-disk"]);
+        }
+        run(mount.arg(at)).context("cannot mount a small disk, which only root may")?;
         Ok(Self {
             mounted_at: at.to_owned(),
         })
+    }
+
+    /// Takes all but so many MiB of the free space.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn leave_free(&self, mebibytes: u32) -> Result<()> {
+        let space = rustix::fs::statvfs(&self.mounted_at)?;
+        let excess = (space.f_bfree * space.f_frsize).saturating_sub(u64::from(mebibytes) << 20);
+        let ballast = File::create(self.mounted_at.join(BALLAST))?;
+        Ok(rustix::fs::fallocate(
+            ballast,
+            FallocateFlags::empty(),
+            0,
+            excess.max(1),
+        )?)
     }
 
     /// Writes until there is no space left.
@@ -72,6 +115,13 @@ impl SmallDisk {
     pub fn make_space(&self) -> Result<()> {
         fs::remove_file(self.mounted_at.join(FILLER)).context("cannot make space")
     }
+}
+
+fn run(command: &mut Command) -> Result<()> {
+    let output = (command.output()).with_context(|| format!("cannot run {command:?}"))?;
+    let error = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{command:?}: {}", error.trim());
+    Ok(())
 }
 
 impl Drop for SmallDisk {

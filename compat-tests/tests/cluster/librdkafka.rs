@@ -56,6 +56,13 @@ pub(crate) fn wait_until_observed(
     );
 }
 
+/// Fills the disks through `topic` while a transaction is open in it, commits that, and has a new group read its
+/// record. Gives the producer's error, the value that was read, and the group's committed offset.
+#[track_caller]
+pub(crate) fn fill_in_transaction(cluster: &Cluster, topic: &str) -> Value {
+    output(program(cluster, "fill_in_transaction", &[topic]))
+}
+
 /// What became of records.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(crate) struct Deliveries {

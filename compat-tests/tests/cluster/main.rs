@@ -18,6 +18,7 @@ mod failure_scripts;
 mod faults;
 mod follower_reads;
 mod following;
+mod full_disks;
 mod group_coordinator;
 mod harness;
 mod holes;

@@ -72,6 +72,13 @@ releases! {
         ("13TfGXWgSHWBDlvgy_4PSA CXqfKR__REmQickBbKmAhg KSzdN6jPQVS4hO9PXt4S8g _eUdAut9Q2-n2APl4oS0lw \
           blQc-Hm7R7qEwrLoYClpeQ c5390YHGRVeAmAWY_FXF2Q d1ikWANxR6a6gjx7THZp5g eRVc0tBvS5CmXW4Ep7rRyQ \
           yJStZypOR_mpunWyBMGcug", &[98, 110]);
+    of_1870bdd: Removals,
+        ("39Lh0fbMSUqJ-TYwOYl9RQ 76nehS15TLG7KlmGws78eA PxKTTltCTGaPC8JQM8rARg QhBcmpFVS6GEH6M3oVsLJg \
+          TD4Fh6LQRFq9WLGr9FJjCg bgZyAc7uRwqTr1ZSe4nVYQ fTJLd-ICTK2dKcNXjM4UPg klncpiHoS4mdzWBQ4U0PpA \
+          mS2zopawQcWhdJtnCHFNjA", &[110, 98]),
+        ("370gXbA8QM6XI_8I_QjHhQ 9v88ausfQPelXF0xKnBG0Q Fh7clOE-QHa_v_87fvb1hg QTc5prpHRpe22A-cw8zQbg \
+          blQc-Hm7R7qEwrLoYClpeQ c5390YHGRVeAmAWY_FXF2Q nIeFmyC1TLO7w7bIaCLyLg ueTp8PCXRCGnrkZcmnqFRQ \
+          yJStZypOR_mpunWyBMGcug", &[110, 98]);
 }
 
 /// A broker that runs on an archive.

@@ -97,8 +97,8 @@ pub fn set_len(file: &File, len: u64) -> io::Result<()> {
     host::with(|host| host.set_len(file, len))
 }
 
-/// Reserves blocks for the first `len` bytes of a file, without changing its length. Fails with `Unsupported` where the
-/// system or the file system cannot.
+/// Reserves blocks so that a file can grow to `len` bytes, without changing its length. What the file has already needs
+/// no free space. Fails with `Unsupported` where the system or the file system cannot reserve.
 pub fn reserve(file: &File, len: u64) -> io::Result<()> {
     host::with(|host| host.reserve(file, len))
 }

@@ -141,7 +141,7 @@ pub trait Host: Send + Sync + 'static {
         file.set_len(len)
     }
 
-    /// Reserves blocks for the first `len` bytes of a file, without changing its length.
+    /// See [`crate::fs::reserve`].
     fn reserve(&self, file: &File, len: u64) -> io::Result<()> {
         system::reserve(file, len)
     }

@@ -94,7 +94,7 @@ pub(super) mod linux {
     use rustix::fs::{AtFlags, FallocateFlags, Statx, StatxFlags};
 
     pub(crate) const EXT4: u32 = 0xef53;
-    const XFS: u32 = 0x5846_5342;
+    pub(crate) const XFS: u32 = 0x5846_5342;
     const OVERLAY: u32 = 0x794c_7630;
     const BTRFS: u32 = 0x9123_683e;
     const TMPFS: u32 = 0x0102_1994;

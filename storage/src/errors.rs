@@ -83,13 +83,7 @@ impl StorageError {
 
     /// Whether the disk or the quota is full: the next try may work when there is space again.
     pub fn is_storage_full(&self) -> bool {
-        match self {
-            Self::Io { source, .. } => matches!(
-                source.kind(),
-                io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
-            ),
-            _ => false,
-        }
+        matches!(self, Self::Io { source, .. } if is_out_of_space(source))
     }
 
     /// Whether the disk itself has failed, so that no log can be kept on it. A full disk is no such failure, nor is a
@@ -116,6 +110,14 @@ impl StorageError {
 #[derive(Debug, thiserror::Error)]
 #[error("the segment has been deleted or replaced")]
 pub(crate) struct Retired;
+
+/// Whether an error says that the disk or the quota is full.
+pub(crate) fn is_out_of_space(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+    )
+}
 
 /// Whether an error says nothing about the file or its disk, as when the process is out of descriptors or memory.
 pub(crate) fn is_transient(error: &io::Error) -> bool {

@@ -15,7 +15,7 @@ use highwater_host::fs;
 use parking_lot::{Mutex, RwLock};
 
 use super::newest::Newest;
-use crate::errors::if_found;
+use crate::errors::{if_found, is_out_of_space};
 use crate::mapped_file::{FileMap, MappedFile, SyncError, is_resident, unless_absent, will_need};
 
 /// New entries are written in the background. An append does it only when this many have piled up.
@@ -350,7 +350,7 @@ impl<E: Entry> SparseIndex<E> {
             .file
             .replace(new_path.as_ref(), &bytes, keep_readers_out);
         let entries_in_file = match written.map(|()| bytes.len() / E::BYTES) {
-            Err(error) if error.kind() == io::ErrorKind::StorageFull => {
+            Err(error) if is_out_of_space(&error) => {
                 tracing::warn!(
                     index = %path.display(), %error,
                     "cannot write the index because the disk is full; continuing without it"

@@ -30,6 +30,15 @@ pub(super) const WHOLE_FROM: &str = "whole-from";
 /// The names of the files of an [outdated log](super::outdated).
 pub(super) const OUTDATED_LOG: &str = "outdated-log";
 pub(super) const OUTDATED_LOG_BEGUN: &str = "outdated-log.begun";
+/// The files above, which describe a log's records and must not outlive them.
+pub(crate) const LOG_STATE_FILES: [&str; 6] = [
+    GAPS,
+    HOLES,
+    REMOVALS,
+    WHOLE_FROM,
+    OUTDATED_LOG,
+    OUTDATED_LOG_BEGUN,
+];
 pub(super) const OUTDATED_SUFFIX: &str = ".outdated";
 pub(super) const OUTDATED_LOG_SUFFIX: &str = ".log.outdated";
 const LOG_SWAP_SUFFIX: &str = ".log.swap";

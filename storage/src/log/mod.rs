@@ -92,6 +92,7 @@ pub(crate) use future::FutureLog;
 use highwater_host::aside;
 pub(crate) use holes::check_complete;
 pub(crate) use idle::LogsInUse;
+pub(crate) use listing::LOG_STATE_FILES;
 #[doc(hidden)]
 pub use outdated::OutdatedLog;
 use parking_lot::{Mutex, RwLock};

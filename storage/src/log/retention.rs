@@ -3,8 +3,9 @@
 //! # Invariants
 //!
 //! - Only whole segments are deleted, from the oldest on, and only those entirely below the high watermark.
-//! - A log keeps at least one segment: if all are due, a new empty one is rolled first.
-//! - Files are renamed to `.deleted` at once, and unlinked after `file.delete.delay.ms`.
+//! - A log keeps at least one segment: if all are due, a new empty one is rolled first. If the disk is too full for
+//!   that, the last one stays until the next check.
+//! - Files are renamed to `.deleted` at once, and unlinked after `file.delete.delay.ms`, or sooner on a full disk.
 //!
 //! # Example
 //!
@@ -18,7 +19,7 @@ use std::sync::atomic::Ordering;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::Log;
+use super::{Log, Writer};
 use crate::errors::StorageError;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
@@ -195,9 +196,15 @@ impl Log {
             return Ok(0);
         }
         if count == all.len() {
-            self.roll(&mut writer, config, now_ms)?;
-            // The new segment's name is all that will tell where the log ends.
-            MutexGuard::unlocked(&mut writer, || self.sync_dir())?;
+            match self.roll_for_deletion(&mut writer, config, now_ms) {
+                // The new segment's name is all that will tell where the log ends.
+                Ok(()) => MutexGuard::unlocked(&mut writer, || self.sync_dir())?,
+                Err(error) if error.is_storage_full() && count > 1 => {
+                    tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot delete the last segment yet");
+                    count -= 1;
+                }
+                Err(error) => return Err(error),
+            }
         }
         let segments = self.segments.load_full();
         let (gone, kept) = segments.as_slice().split_at(count);
@@ -239,6 +246,26 @@ impl Log {
         // Only now: until here a power cut could bring back segments that were never flushed.
         self.recovery_point.fetch_max(new_start, Ordering::AcqRel);
         Ok(count)
+    }
+
+    /// Begins a new segment so that all present ones can be deleted. On a full disk it does without `preallocate`.
+    fn roll_for_deletion(
+        &self,
+        writer: &mut Writer,
+        config: &LogConfig,
+        now_ms: i64,
+    ) -> Result<(), StorageError> {
+        let mut rolled = self.roll(writer, config, now_ms);
+        if config.preallocate && rolled.as_ref().is_err_and(StorageError::is_storage_full) {
+            let unreserved = LogConfig {
+                preallocate: false,
+                ..config.clone()
+            };
+            rolled = self.roll(writer, &unreserved, now_ms);
+        }
+        rolled
+            .map(drop)
+            .inspect_err(|error| self.location().log_dir.note_error(error))
     }
 
     /// Flushes the leader epochs if the log start offset is beyond the recovery point. Call it before the log start is

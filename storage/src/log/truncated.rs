@@ -55,7 +55,14 @@ impl Log {
             return self.sync_dir();
         };
         remove(&path)?;
-        let error = StorageError::io("keep truncated records in", &path, error);
+        self.go_on_if_full(
+            offset,
+            StorageError::io("keep truncated records in", &path, error),
+        )
+    }
+
+    /// Handles the `error` of keeping the truncated batches from `offset` on. A full disk does not stop the truncation.
+    fn go_on_if_full(&self, offset: i64, error: StorageError) -> Result<(), StorageError> {
         if !error.is_storage_full() {
             return Err(error);
         }
@@ -66,8 +73,8 @@ impl Log {
         Ok(())
     }
 
-    /// Keeps a whole segment that leaves the log by renaming its `.log` file to a `.truncated` one, which takes no
-    /// space. The caller holds the rewriting lock.
+    /// Keeps a whole segment that leaves the log by renaming its `.log` file to a `.truncated` one, unless the
+    /// disk is too full even for that. The caller holds the rewriting lock.
     pub(super) fn keep_segment(&self, segment: &Segment, now_ms: i64) -> Result<(), StorageError> {
         if segment.size() == 0 {
             return Ok(());
@@ -76,8 +83,10 @@ impl Log {
             self.unused_truncated_file(segment.base_offset(), segment.size(), now_ms);
         segment.use_briefly(|| self.sync(segment))?;
         segment.retire();
-        fs::rename(segment.path(), &path)
-            .map_err(|error| StorageError::io("rename", segment.path(), error))?;
+        if let Err(error) = fs::rename(segment.path(), &path) {
+            let error = StorageError::io("rename", segment.path(), error);
+            return self.go_on_if_full(segment.base_offset(), error);
+        }
         self.on_kept(file);
         Ok(())
     }

@@ -1,23 +1,62 @@
 //! Deleting logs and setting them aside.
+//!
+//! A directory that could not be taken away stays *pending*, and is tried again until that succeeds. Meanwhile it is
+//! nobody's log, and no log of its name is opened or created. So a new topic neither adopts it nor goes in its place.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::slice;
+use std::sync::Arc;
 
 use super::LogManager;
 use super::folders::{is_present, rename_away};
 use super::names::Removal;
+use crate::checkpoint::read_partition_metadata;
 use crate::errors::StorageError;
-use crate::types::TopicPartition;
+use crate::log_dir::LogDir;
+use crate::types::{TopicId, TopicPartition};
 
 /// The error of each partition that could not be deleted or set aside.
 type Failures = BTreeMap<TopicPartition, StorageError>;
+
+/// The directory of a log that has ended, and what is to become of it.
+#[derive(Debug, Clone)]
+pub(super) struct PendingRemoval {
+    log_dir: Arc<LogDir>,
+    dir: PathBuf,
+    topic_id: Option<TopicId>,
+    removal: Removal,
+}
+
+impl PendingRemoval {
+    /// Takes the directory away, unless it is gone or holds another topic by now.
+    fn retry(&self, topic_partition: &TopicPartition) -> Result<(), StorageError> {
+        if is_present(&self.dir) {
+            match read_partition_metadata(&self.dir) {
+                Ok(Some(found)) if Some(found) != self.topic_id => {
+                    tracing::warn!(dir = %self.dir.display(), "leaving a directory that now belongs to another topic");
+                    return Ok(());
+                }
+                Ok(_) | Err(StorageError::Corrupt { .. }) => {}
+                Err(error) => return Err(error),
+            }
+            rename_away(&self.log_dir, &self.dir, topic_partition, self.removal, 0)?;
+            let keeps_files = self.removal == Removal::Stray;
+            tracing::info!(%topic_partition, keeps_files, "removed the partition's log from this broker");
+        }
+        self.log_dir
+            .forget_or_warn(slice::from_ref(topic_partition));
+        Ok(())
+    }
+}
 
 impl LogManager {
     /// Ends the log and renames its directory away; the files go in [`LogManager::delete_renamed`]. Works for an
     /// offline partition too.
     ///
     /// # Errors
-    /// When the partition is not here, or its directory cannot be renamed.
+    /// When the partition is not here, or its directory cannot be renamed. [`LogManager::delete_renamed`] then tries
+    /// again, and until that succeeds no log of this name can be created.
     pub fn delete(
         &self,
         topic_partition: &TopicPartition,
@@ -63,10 +102,14 @@ impl LogManager {
         let open = partitions
             .iter()
             .filter_map(|partition| self.find(partition));
-        let open_dirs: BTreeSet<_> = open.map(|log| log.dir()).collect();
+        let open_dirs: BTreeMap<_, _> = open.map(|log| (log.dir(), log.topic_id())).collect();
         let mut delays_ms = BTreeMap::new();
         for partition in partitions {
-            if let Some(delay_ms) = self.end_log(partition) {
+            if self.is_removal_pending(partition) {
+                if let Err(error) = self.retry_removal(partition) {
+                    failures.insert(partition.clone(), error);
+                }
+            } else if let Some(delay_ms) = self.end_log(partition) {
                 delays_ms.insert(partition, delay_ms);
             } else {
                 failures.insert(
@@ -89,13 +132,25 @@ impl LogManager {
             for (&topic_partition, &delay_ms) in &delays_ms {
                 let dir = log_dir.path().join(topic_partition.to_string());
                 if is_present(&dir)
-                    && (open_dirs.contains(&dir)
+                    && (open_dirs.contains_key(&dir)
                         || self.check_own_dir(topic_partition, &dir).is_ok())
                 {
                     if let Err(error) =
                         rename_away(log_dir, &dir, topic_partition, removal, delay_ms)
                     {
                         failures.insert(topic_partition.clone(), error);
+                        // Without an id, a retry spares any directory that has one.
+                        let stored_id = || read_partition_metadata(&dir).ok().flatten();
+                        let topic_id = open_dirs.get(&dir).copied().unwrap_or_else(stored_id);
+                        let log_dir = Arc::clone(log_dir);
+                        let mut pending = self.pending_removals.lock();
+                        let of_partition = pending.entry(topic_partition.clone()).or_default();
+                        of_partition.push(PendingRemoval {
+                            log_dir,
+                            dir,
+                            topic_id,
+                            removal,
+                        });
                         continue;
                     }
                     let keeps_files = matches!(removal, Removal::Stray);
@@ -112,6 +167,41 @@ impl LogManager {
             log_dir.forget_or_warn(&gone);
         }
         failures
+    }
+
+    /// Whether a directory of this name has yet to be deleted or set aside, because that has failed so far.
+    #[doc(hidden)]
+    pub fn is_removal_pending(&self, topic_partition: &TopicPartition) -> bool {
+        self.pending_removals.lock().contains_key(topic_partition)
+    }
+
+    /// Takes away the partition's pending directories, if it has any. The caller holds the `changing` lock.
+    pub(super) fn retry_removal(
+        &self,
+        topic_partition: &TopicPartition,
+    ) -> Result<(), StorageError> {
+        debug_assert!(
+            self.changing.is_locked(),
+            "a new log could take the directory's name"
+        );
+        let pending = self.pending_removals.lock().get(topic_partition).cloned();
+        for removal in pending.iter().flatten() {
+            removal.retry(topic_partition)?;
+        }
+        self.pending_removals.lock().remove(topic_partition);
+        Ok(())
+    }
+
+    /// Tries again to take away all pending directories. Errors are only logged.
+    pub(super) fn retry_removals(&self) {
+        let pending = Vec::from_iter(self.pending_removals.lock().keys().cloned());
+        let errors = Vec::from_iter(pending.iter().filter_map(|topic_partition| {
+            let _changing = self.changing.lock();
+            self.retry_removal(topic_partition).err()
+        }));
+        if let Some(error) = errors.first() {
+            tracing::error!(logs = errors.len(), %error, "cannot delete logs or set them aside, trying again later");
+        }
     }
 
     /// Takes a log out of the manager and closes it without a flush. Returns the delay before its files may be removed,

@@ -10,8 +10,8 @@ pub use highwater_types::settings::is_same_dir;
 
 use super::names::{DirName, Removal, moved_dir_name, parse_dir_name, unique_dir_name};
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA};
-use crate::errors::StorageError;
-use crate::log::RECOVERY_MARK;
+use crate::errors::{StorageError, if_found};
+use crate::log::{LOG_STATE_FILES, RECOVERY_MARK};
 use crate::log_dir::LogDir;
 use crate::segment::base_offset_of;
 use crate::types::TopicPartition;
@@ -49,7 +49,7 @@ pub fn check_link(path: &Path) -> Result<(), StorageError> {
 }
 
 /// Renames a partition's directory to a unique `-delete` or `-stray` name, as `removal` says. A deleted one is removed
-/// after `delay_ms`.
+/// after `delay_ms`, or at once and in place if the disk is too full for the rename.
 pub(super) fn rename_away(
     log_dir: &LogDir,
     dir: &Path,
@@ -61,8 +61,18 @@ pub(super) fn rename_away(
         .path()
         .join(unique_dir_name(topic_partition, removal));
     let call = log_dir.calls.begin();
-    fs::rename(dir, &to).map_err(|error| StorageError::io("rename", dir, error))?;
+    let renamed = fs::rename(dir, &to).map_err(|error| StorageError::io("rename", dir, error));
     drop(call);
+    if let Err(error) = renamed {
+        log_dir.note_error(&error);
+        if removal == Removal::Stray || !error.is_storage_full() {
+            return Err(error);
+        }
+        tracing::warn!(%topic_partition, %error, "the disk is full, removing the deleted log's files in place");
+        return remove_in_place(dir)
+            .map(|()| log_dir.note_change())
+            .map_err(|error| StorageError::io("remove", dir, error));
+    }
     log_dir.note_change();
     if removal == Removal::Stray {
         return Ok(());
@@ -80,8 +90,20 @@ pub(super) fn rename_away(
     emptied
 }
 
-/// Removes a log's own files from `dir`, the target of a link. The directory itself, and any other file in it, belongs
-/// to the operator.
+/// Removes a partition's directory under its own name. Of a link, it removes the log's files and the link.
+fn remove_in_place(dir: &Path) -> io::Result<()> {
+    if dir.is_dir() {
+        remove_log_files(dir)?;
+    }
+    if dir.is_symlink() {
+        fs::remove_file(dir)
+    } else {
+        fs::remove_dir_all(dir)
+    }
+}
+
+/// Removes a log's files from `dir`. If that is a link, its target and any other file there belong to the operator.
+/// `partition.metadata` goes last, so that no crash leaves records that a later topic of this name could adopt.
 fn remove_log_files(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let name = entry?.file_name();
@@ -90,12 +112,14 @@ fn remove_log_files(dir: &Path) -> io::Result<()> {
             .split_once('.')
             .is_some_and(|(stem, _)| base_offset_of(stem, "").is_some());
         if is_of_segment
-            || [PARTITION_METADATA, LEADER_EPOCH_CHECKPOINT, RECOVERY_MARK].contains(&&*text)
+            || [LEADER_EPOCH_CHECKPOINT, RECOVERY_MARK].contains(&&*text)
+            || LOG_STATE_FILES.contains(&&*text)
         {
             fs::remove_file(dir.join(&name))?;
         }
     }
-    Ok(())
+    fs::sync_dir(dir)?;
+    if_found(fs::remove_file(dir.join(PARTITION_METADATA))).map(drop)
 }
 
 /// A `-future` or a `-moved` directory.

@@ -51,6 +51,7 @@ use std::sync::{Arc, OnceLock};
 use arc_swap::ArcSwap;
 use cleaner::Passes;
 pub use contents::{QUORUM_LOG, QUORUM_LOG_HEADER_BYTES};
+use deletion::PendingRemoval;
 use folders::{MoveFolder, is_present};
 pub use folders::{check_link, is_same_dir};
 use highwater_host::fs;
@@ -85,6 +86,8 @@ pub struct LogManager {
     logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
     in_use: Arc<LogsInUse>,
     offline: Mutex<BTreeMap<TopicPartition, StorageError>>,
+    /// Changes under the `changing` lock.
+    pending_removals: Mutex<BTreeMap<TopicPartition, Vec<PendingRemoval>>>,
     /// Partitions whose compaction failed for good.
     uncleanable: Mutex<HashSet<TopicPartition>>,
     passes: Passes,
@@ -161,6 +164,7 @@ impl LogManager {
             logs: RwLock::default(),
             in_use: Arc::default(),
             offline: Mutex::default(),
+            pending_removals: Mutex::default(),
             uncleanable: Mutex::default(),
             passes: Passes::default(),
             changing: Mutex::default(),
@@ -312,6 +316,7 @@ impl LogManager {
         now_ms: i64,
     ) -> Result<Arc<Log>, StorageError> {
         let _changing = self.changing.lock();
+        self.retry_removal(topic_partition)?;
         self.load_again_if_offline(topic_partition, &config, now_ms)?;
         let log = match self.find(topic_partition) {
             Some(log) => log,

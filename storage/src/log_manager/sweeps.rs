@@ -76,9 +76,10 @@ impl LogManager {
 
     /// Removes deleted segments and partition directories whose `file.delete.delay.ms` is over; all of them if their
     /// disk is full. Also removes the `.truncated` files, in which followers keep truncated batches, that are
-    /// too old or too many.
+    /// too old or too many. Tries again to delete or set aside the logs for which that has failed.
     pub fn delete_renamed(&self, now_ms: i64) {
         self.look_at_space();
+        self.retry_removals();
         let mut with_files = self.logs_in_use();
         with_files.retain(|log| log.has_truncated_files());
         for log_dir in &self.dirs {
@@ -96,6 +97,7 @@ impl LogManager {
     /// # Errors
     /// The first failure; the rest has been done.
     pub fn close(&self, broker_epoch: i64) -> Result<(), StorageError> {
+        self.retry_removals();
         let (failed_dirs, errors): (Vec<_>, Vec<_>) = close_all(&self.logs()).into_iter().unzip();
         let mut first_error = errors.into_iter().next();
         if let Err(error) = self.write_checkpoints_of(&self.logs()) {

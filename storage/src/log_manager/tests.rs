@@ -1,5 +1,6 @@
 mod checkpoints;
 mod cordon;
+mod failed_renames;
 mod links;
 mod log_starts;
 mod many_logs;

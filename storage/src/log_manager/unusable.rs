@@ -31,8 +31,12 @@ impl LogManager {
         &self.unusable
     }
 
-    /// Whether a log of the partition is in one of the directories, open or not.
+    /// Whether a log of the partition is in one of the directories, open or not. One that was deleted or set aside does
+    /// not count, even if its directory could not be renamed.
     pub fn lies_here(&self, topic_partition: &TopicPartition) -> bool {
+        if self.is_removal_pending(topic_partition) {
+            return false;
+        }
         let name = topic_partition.to_string();
         self.find(topic_partition).is_some()
             || (self.dirs_for(topic_partition).iter())

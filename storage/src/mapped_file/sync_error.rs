@@ -2,6 +2,8 @@
 
 use std::io;
 
+use crate::errors::is_out_of_space;
+
 /// Why a file may not be on disk.
 #[derive(Debug)]
 pub(crate) enum SyncError {
@@ -27,9 +29,9 @@ impl SyncError {
         }
     }
 
-    fn kind(&self) -> io::ErrorKind {
+    fn source(&self) -> &io::Error {
         match self {
-            Self::NotTried(error) | Self::Failed(error) => error.kind(),
+            Self::NotTried(error) | Self::Failed(error) => error,
         }
     }
 }
@@ -37,7 +39,7 @@ impl SyncError {
 /// Treats a sync of a file that does not exist as a success.
 pub(crate) fn unless_absent(result: Result<(), SyncError>) -> Result<(), SyncError> {
     match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) if error.source().kind() == io::ErrorKind::NotFound => Ok(()),
         other => other,
     }
 }
@@ -45,7 +47,7 @@ pub(crate) fn unless_absent(result: Result<(), SyncError>) -> Result<(), SyncErr
 /// Treats a sync that failed for lack of space as a success.
 pub(crate) fn unless_full(result: Result<(), SyncError>) -> Result<(), SyncError> {
     match result {
-        Err(error) if error.kind() == io::ErrorKind::StorageFull => Ok(()),
+        Err(error) if is_out_of_space(error.source()) => Ok(()),
         other => other,
     }
 }

@@ -50,7 +50,7 @@ use highwater_host::read_errors::unreadable;
 pub(crate) use index_builder::IndexBuilder;
 use parking_lot::Mutex;
 
-use crate::errors::{StorageError, if_found, is_transient};
+use crate::errors::{StorageError, if_found, is_out_of_space, is_transient};
 use crate::index::{OffsetIndex, TimeEntry, TimeIndex, TransactionIndex};
 use crate::log_config::LogConfig;
 use crate::mapped_file::{FileMap, MappedFile, SyncError, unless_full};
@@ -467,15 +467,22 @@ impl Segment {
     }
 
     /// Retires the segment, renames its files to `.deleted` and returns their new paths. The `.log` file goes first, so
-    /// that a crash in between leaves only indexes, which the next start removes.
+    /// that a crash in between leaves only indexes, which the next start removes. A file that the disk is too full
+    /// to rename is unlinked at once.
     pub(crate) fn rename_to_deleted(&self) -> Result<Vec<PathBuf>, StorageError> {
         self.retire();
         let mut renamed = Vec::new();
         for path in self.files() {
             let mut to = path.clone().into_os_string();
             to.push(DELETED_SUFFIX);
-            fs::rename(&path, &to).map_err(|error| StorageError::io("rename", &path, error))?;
-            renamed.push(PathBuf::from(to));
+            match fs::rename(&path, &to) {
+                Ok(()) => renamed.push(PathBuf::from(to)),
+                Err(error) if is_out_of_space(&error) => {
+                    fs::remove_file(&path)
+                        .map_err(|error| StorageError::io("remove", &path, error))?;
+                }
+                Err(error) => return Err(StorageError::io("rename", &path, error)),
+            }
         }
         Ok(renamed)
     }
@@ -485,7 +492,7 @@ impl Segment {
 /// the log from being flushed.
 fn without_space(result: io::Result<()>) -> io::Result<()> {
     match result {
-        Err(error) if error.kind() == io::ErrorKind::StorageFull => Ok(()),
+        Err(error) if is_out_of_space(&error) => Ok(()),
         other => other,
     }
 }

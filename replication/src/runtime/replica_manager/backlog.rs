@@ -119,7 +119,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Deletes `logs` until `deadline`, and leaves the rest in the backlog.
+    /// Deletes `logs` until `deadline`, and leaves the rest in the backlog. The log manager itself
+    /// repeats a deletion that fails.
     pub(super) fn delete_logs(
         &self,
         mut logs: &[TopicPartition],

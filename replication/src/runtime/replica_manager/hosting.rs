@@ -160,8 +160,10 @@ impl ReplicaManager {
             Err(error) => {
                 tracing::error!(topic = %topic.name, partition = index, %error, "partition is offline");
                 self.unfollow(topic.id, index);
-                let may_open_later =
-                    matches!(&error, PartitionError::Storage(error) if error.is_shortage());
+                let may_open_later = matches!(&error, PartitionError::Storage(error) if error.is_shortage())
+                    || self
+                        .logs
+                        .is_removal_pending(&TopicPartition::new(Arc::clone(&topic.name), index));
                 *slot = Replica::Offline {
                     reason: error.to_string().into(),
                     may_open_later,

@@ -183,7 +183,8 @@ impl ReplicaManager {
     }
 
     /// Tries again to open the logs that could not be opened for lack of space, file descriptors or
-    /// memory. Metadata changes can be applied between two topics.
+    /// memory, or because a deleted log of their name was in the way. Metadata changes can be
+    /// applied between two topics.
     pub fn reopen_offline(&self, now_ms: i64) {
         if !self.may_reopen.swap(false, Ordering::SeqCst) {
             return;

@@ -108,3 +108,29 @@ async fn a_deletion_that_waits_takes_no_log_of_the_next_topic_of_that_name() {
     replicas.finish_deletions(clock::now_ms());
     assert!(cluster.big_folders().is_empty());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_topic_gets_its_logs_once_those_of_its_predecessor_can_be_deleted() {
+    struct NoRenames;
+    impl highwater_host::Host for NoRenames {
+        fn rename(&self, _: &std::path::Path, _: &std::path::Path) -> std::io::Result<()> {
+            Err(std::io::ErrorKind::PermissionDenied.into())
+        }
+    }
+    let cluster = Cluster::start();
+    let replicas = cluster.replicas(B1);
+    cluster.0.commit(&creation(BIG, 1000));
+    let refusing = highwater_host::enter(Arc::new(NoRenames));
+    cluster.0.commit(&deletion(1000));
+    cluster.0.commit(&creation(BIG, 1001));
+    assert_eq!(replicas.offline_count(), 2);
+    drop(refusing);
+    replicas.reopen_offline(clock::now_ms());
+    replicas.logs().delete_renamed(i64::MAX);
+    assert_eq!(cluster.big_folders(), ["big-0", "big-1"]);
+    let partition = replicas.partition(BIG, 0).expect("online");
+    assert_eq!(
+        partition.log().topic_id(),
+        Some(TopicId(Uuid::from_u128(1001)))
+    );
+}

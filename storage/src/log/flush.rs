@@ -311,6 +311,7 @@ impl Log {
         let result = result.and_then(|()| self.advance_recovery_point());
         let result = result.and_then(|()| self.delete_outdated_log_if_replaced());
         let result = result.and_then(|()| self.sweep_evicted());
+        let result = result.and(self.sweep_gaps());
         let repaired = self.repair_indexes(&config);
         self.close_idle_files();
         result.and(repaired)

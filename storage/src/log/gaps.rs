@@ -3,11 +3,16 @@
 //! The cleaner lists a gap in the file `gaps` before it makes it, and so does a follower that copies a
 //! [wide one](super::wide_gap). The first line has the offset up to which the list is complete; each further line has
 //! the first offset of a gap and the one behind it.
+//!
+//! A truncation gives a gap's offsets to other records, whose loss the entry would hide. So the entry goes, but only
+//! after the segments, since a crash may keep those. A start removes what a crash in between has left.
 
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 
 use super::listing::{GAPS, Listing};
+use super::{Log, Rewrites};
 use crate::checkpoint::{Durability, read_text, write_atomically};
 use crate::errors::StorageError;
 use crate::segment::list::SegmentList;
@@ -28,13 +33,33 @@ impl Gaps {
         listing: &Listing,
         cleaner_offset: Option<i64>,
     ) -> Result<Option<Self>, StorageError> {
-        let gaps = match listing.has_gaps.then(|| read_text(&dir.join(GAPS))) {
-            None | Some(Ok(None)) => Some(Self::default()),
-            Some(Ok(Some(text))) => Self::parse(&text),
-            Some(Err(StorageError::Corrupt { .. })) => None,
-            Some(Err(error)) => return Err(error),
+        let gaps = if listing.has_gaps {
+            Self::read_file(dir)?
+        } else {
+            Some(Self::default())
         };
         Ok(gaps.filter(|gaps| cleaner_offset <= Some(gaps.rewritten_below)))
+    }
+
+    /// What the `gaps` file in `dir` says: no gaps if it is absent, and `None` if it is damaged.
+    fn read_file(dir: &Path) -> Result<Option<Self>, StorageError> {
+        match read_text(&dir.join(GAPS)) {
+            Ok(None) => Ok(Some(Self::default())),
+            Ok(Some(text)) => Ok(Self::parse(&text)),
+            Err(StorageError::Corrupt { .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether a listed gap cannot be one of a log whose segments have the offset ranges `extents`: it holds a whole
+    /// segment with records, or reaches beyond the start of the last one.
+    pub(super) fn contradicts(&self, extents: &[Range<i64>]) -> bool {
+        let last_start = extents.last().map_or(0, |last| last.start);
+        self.ranges.iter().any(|gap| {
+            let later = &extents[extents.partition_point(|extent| extent.start < gap.start)..];
+            let mut inside = later.iter().take_while(|extent| extent.end <= gap.end);
+            gap.end > last_start || inside.any(|extent| !extent.is_empty())
+        })
     }
 
     /// Parses the text of the `gaps` file; `None` if a line is invalid.
@@ -90,6 +115,55 @@ impl Gaps {
     pub(super) fn write(&self, dir: &Path) -> Result<(), StorageError> {
         let text = format!("{}\n{}", self.rewritten_below, format_ranges(&self.ranges));
         write_atomically(dir, GAPS, text.as_bytes(), Durability::Synced)
+    }
+}
+
+impl Log {
+    /// Forgets the gaps that a truncation has removed, which must be on disk. If the file cannot be written for lack of
+    /// space, descriptors or memory, the truncation succeeds all the same, and each sweep tries again.
+    pub(super) fn trim_gaps(&self, rewrites: &mut Rewrites) -> Result<(), StorageError> {
+        let end = self.active_segment()?.base_offset();
+        rewrites.gaps.ranges.retain_mut(|gap| {
+            gap.end = gap.end.min(end);
+            !gap.is_empty()
+        });
+        // The file may list more than the log remembers.
+        let is_stale = match Gaps::read_file(&self.location().dir) {
+            Ok(listed) => {
+                listed.is_some_and(|listed| listed.ranges.iter().any(|gap| gap.end > end))
+            }
+            Err(error) if error.is_shortage() => true,
+            Err(error) => return Err(error),
+        };
+        self.has_stale_gaps.fetch_or(is_stale, Ordering::AcqRel);
+        self.write_gaps_if_stale(rewrites)
+    }
+
+    /// Writes the `gaps` file anew if it lists gaps that the log no longer has. A lack of space, descriptors or memory
+    /// is only logged, and left to the next sweep.
+    pub(super) fn write_gaps_if_stale(&self, rewrites: &Rewrites) -> Result<(), StorageError> {
+        if !self.has_stale_gaps.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        self.note_use();
+        match rewrites.gaps.write(&self.location().dir) {
+            Ok(()) => self.has_stale_gaps.store(false, Ordering::Release),
+            Err(error) if error.is_shortage() => {
+                tracing::warn!(%error, "cannot remove truncated gaps from their file, trying again later");
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// The periodic retry of [`Self::write_gaps_if_stale`].
+    pub(super) fn sweep_gaps(&self) -> Result<(), StorageError> {
+        if !self.has_stale_gaps.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        let rewrites = self.rewriting.lock();
+        self.check_open()?;
+        self.write_gaps_if_stale(&rewrites)
     }
 }
 

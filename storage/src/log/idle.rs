@@ -102,6 +102,7 @@ impl Log {
             && !self.has_truncated_files()
             && self.outdated.load().is_none()
             && !self.owes_epochs.load(Acquire)
+            && !self.has_stale_gaps.load(Acquire)
             && self.recovery_point() >= self.offset_always_due()
             && segments.as_slice().iter().all(|it| it.needs_no_sweep())
     }

@@ -205,6 +205,8 @@ pub struct Log {
     has_mark: AtomicBool,
     /// Whether `leader-epoch-checkpoint` could not be written when the log start moved. Each sweep tries again.
     owes_epochs: AtomicBool,
+    /// Whether the file of [`gaps`] lists some that a truncation has removed. Changes under the rewriting lock.
+    has_stale_gaps: AtomicBool,
     /// Whether a power cut could bring back segments that were deleted from the start of the log.
     has_unsynced_deletion: AtomicBool,
     /// The known [`holes`], in order of their offsets.

@@ -14,7 +14,7 @@
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
@@ -23,7 +23,7 @@ use parking_lot::{Mutex, RwLock};
 use super::damage::{Damage, Remainder, keep_file, keep_segments};
 use super::epoch_check::EpochCheck;
 use super::evicted_producers::load_evicted_files;
-use super::holes::{extents, gaps_between, remember_holes};
+use super::holes::{extents, remember_holes};
 use super::idle::Idleness;
 use super::listing::{Listing, remove};
 use super::producer_recovery::recover_producers;
@@ -170,7 +170,6 @@ impl OpenLog {
         )?;
         mark.take_if(|_| have_changed);
         let now_ms = self.now_ms;
-        let is_new_here = checkpointed.is_none() && self.log_dir.recovery_points.was_found();
         let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
         *log.start_file.lock() = start_file;
         let has_holes = !holes.is_empty();
@@ -184,12 +183,19 @@ impl OpenLog {
         log.load_outdated_log(&listing, now_ms)?;
         log.load_whole_from(&listing)?;
         log.rewriting.lock().gaps = evidence.compaction_gaps(&extents);
+        if evidence
+            .gaps
+            .is_some_and(|listed| listed.contradicts(&extents))
+        {
+            log.has_stale_gaps.store(true, Ordering::Release);
+            // A killed process may not have synced the truncation.
+            if let Err(error) = log.sync_dir().and_then(|()| log.sweep_gaps()) {
+                tracing::warn!(%error, "cannot remove truncated gaps from their file, trying again later");
+            }
+        }
         let flushed = if has_holes {
             // The recovery point must pass the holes, or the next crash would cost all records behind them.
             log.checkpoint_flushed_below(log.log_end_offset())
-        } else if is_new_here && gaps_between(&extents).next().is_some() {
-            // Until the log has a recovery point, a start believes its `gaps` file, which a truncation makes stale.
-            log.checkpoint_flushed_below(log.active_segment()?.base_offset())
         } else if is_recovery_point_unknown && mark.is_none() {
             // With a recovery point of 0, the next recovery would take old gaps for records lost in a crash. Below a
             // recovery mark there are no gaps.
@@ -471,6 +477,7 @@ impl OpenLog {
             has_evicted_files: AtomicBool::new(false),
             has_mark: AtomicBool::new(mark.is_some()),
             owes_epochs: AtomicBool::new(false),
+            has_stale_gaps: AtomicBool::new(false),
             has_unsynced_deletion: AtomicBool::new(false),
             holes: RwLock::default(),
             replaced_stand_in: Mutex::default(),

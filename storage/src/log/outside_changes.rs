@@ -44,7 +44,7 @@ impl OpenLog {
     /// Whether the log came to this log directory with `gap`, which is then no sign of records lost in a crash: the
     /// `gaps` file lists it, and the log has no recovery point here, which compaction writes before it leaves a gap.
     ///
-    /// Beyond a known recovery point the file proves nothing, since it keeps the gaps that a truncation has removed.
+    /// Compaction leaves no gap beyond a known recovery point, whatever the file says.
     pub(super) fn has_brought_gap(
         &self,
         listing: &Listing,

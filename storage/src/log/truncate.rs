@@ -78,7 +78,7 @@ impl Log {
             }
             rewrites.truncations += 1;
             self.forget_mark(&mut rewrites, &mut writer);
-            self.truncate_segments(&mut writer, offset, kept_at_ms)
+            self.truncate_segments(&mut rewrites, &mut writer, offset, kept_at_ms)
                 .inspect_err(|_| self.fail_if_unreadable())?;
         }
         let mut epochs = self.epochs.write();
@@ -92,6 +92,7 @@ impl Log {
     /// rewriting and the writer lock, and truncates the leader epochs afterwards.
     fn truncate_segments(
         &self,
+        rewrites: &mut Rewrites,
         writer: &mut Writer,
         offset: i64,
         kept_at_ms: Option<i64>,
@@ -122,6 +123,7 @@ impl Log {
         check_spare_descriptors(&self.location().dir)?;
         let old_start = self.log_start_offset();
         self.replace_tail(writer, last, end, new_end, kept_at_ms)
+            .and_then(|()| self.trim_gaps(rewrites))
             .inspect_err(|error| self.set_failed(error.clone()))?;
         self.forget_holes(|hole| hole.start >= new_end);
         self.forget_placeholder(new_end)?;
@@ -300,6 +302,8 @@ impl Log {
         writer.producers.set_evicted_files([]);
         self.on_producers_rebuilt(&mut writer.producers);
         self.on_shortened.call();
+        self.trim_gaps(rewrites)
+            .inspect_err(|error| self.set_failed(error.clone()))?;
         {
             let mut epochs = self.epochs.write();
             epochs.clear();

@@ -27,6 +27,7 @@ mod retention;
 mod retries;
 mod shortening;
 mod slow_disk;
+mod stale_gaps;
 mod synced_names;
 mod together;
 mod transactions;

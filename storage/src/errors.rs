@@ -98,6 +98,12 @@ impl StorageError {
         matches!(self, Self::Io { .. }) && !self.is_disk_failure()
     }
 
+    /// Whether the path of a call leads nowhere.
+    pub(crate) fn is_absence(&self) -> bool {
+        use io::ErrorKind::{NotADirectory, NotFound, StaleNetworkFileHandle};
+        matches!(self, Self::Io { source, .. } if matches!(source.kind(), NotFound | NotADirectory | StaleNetworkFileHandle))
+    }
+
     /// Whether a segment was deleted or replaced while it was being read. The reader has to load the log's segment list
     /// again and retry.
     pub(crate) fn is_retired(&self) -> bool {

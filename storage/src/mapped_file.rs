@@ -257,6 +257,11 @@ impl MappedFile {
         self.open.file.load().is_some()
     }
 
+    /// The descriptor that is cached now, if any. Opens nothing, and does not count as a use.
+    pub(crate) fn cached_file(&self) -> Option<Arc<File>> {
+        self.open.file.load_full()
+    }
+
     /// Closes the descriptor and keeps the map.
     pub(crate) fn close_descriptor(&self) {
         self.open.file.store(None);

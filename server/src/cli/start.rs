@@ -232,7 +232,9 @@ async fn serve(
     let received = tokio::select! {
         received = signals.next() => received,
         reason = node.until_failed() => {
-            node.stop().await?;
+            if let Err(error) = node.stop().await {
+                tracing::error!(%error, "the node has not stopped cleanly");
+            }
             anyhow::bail!("{reason}");
         }
     };

@@ -245,6 +245,20 @@ fn records_without_the_metadata_log_are_refused_and_left_as_they_are() {
 }
 
 #[test]
+fn a_node_exits_when_its_metadata_or_its_only_log_directory_is_removed() {
+    for lost in ["data", "metadata"] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let metadata = format!("metadata.log.dir={}", dir.path().join("metadata").display());
+        let mut running = Running::start(start_in(&dir.path().join("data"), &[&metadata]));
+        // In one step, since the node may create files meanwhile.
+        fs::rename(dir.path().join(lost), dir.path().join("away")).expect("moved");
+        let (status, log) = running.wait();
+        assert_eq!(status.code(), Some(1), "{log}");
+        assert!(log.contains("data was removed"), "{log}");
+    }
+}
+
+#[test]
 fn console_metrics_and_health_are_served_when_asked_for() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut running = Running::start(start_in(dir.path(), &["http.listeners=127.0.0.1:0"]));

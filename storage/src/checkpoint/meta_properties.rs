@@ -6,7 +6,7 @@ use super::file::{Durability, read_text, write_atomically};
 use crate::errors::StorageError;
 use crate::types::TopicId;
 
-const META_PROPERTIES: &str = "meta.properties";
+pub(crate) const META_PROPERTIES: &str = "meta.properties";
 
 /// What `meta.properties` says.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -17,6 +17,7 @@ pub(crate) use leader_epochs::{
 pub(crate) use log_starts::{
     OLD_LOG_START_BACKUP, START_SUFFIX, open_log_starts, unrecorded_deletion,
 };
+pub(crate) use meta_properties::META_PROPERTIES;
 pub use meta_properties::MetaProperties;
 pub(crate) use offset_checkpoint::{
     CLEANER_OFFSET_CHECKPOINT, OffsetCheckpoint, RECOVERY_POINT_CHECKPOINT,

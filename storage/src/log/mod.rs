@@ -56,6 +56,7 @@ mod old_format;
 pub(crate) mod open;
 mod outdated;
 mod outside_changes;
+mod presence;
 mod producer_recovery;
 mod producers;
 mod read;

@@ -62,6 +62,7 @@ impl Log {
         if old.size() == 0 && old.base_offset() == base_offset {
             return Ok(old);
         }
+        self.check_before_roll(&old)?;
         self.remove_failed_append(writer, &old)?;
         let location = self.location();
         let new = (location.log_dir).create_segment(&location.dir, base_offset, "", config)?;

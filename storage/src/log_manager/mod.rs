@@ -36,6 +36,7 @@ mod loading;
 mod move_folders;
 mod moves;
 pub(crate) mod names;
+mod presence;
 mod space;
 mod sweeps;
 mod types;
@@ -58,6 +59,7 @@ use highwater_host::fs;
 use highwater_host::memory::Account;
 use moves::Moves;
 use parking_lot::{Mutex, RwLock};
+use presence::Presence;
 pub use types::{
     FutureReplica, LogDirStatus, LogManagerSettings, MoveError, MoveStep, UnusableLogDir,
 };
@@ -83,6 +85,8 @@ pub struct LogManager {
     moves: Moves,
     /// The directories of `log.dirs` that could not be used at the start.
     unusable: Vec<UnusableLogDir>,
+    /// By the paths of `dirs`.
+    presence: Mutex<BTreeMap<PathBuf, Presence>>,
     logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
     in_use: Arc<LogsInUse>,
     offline: Mutex<BTreeMap<TopicPartition, StorageError>>,
@@ -161,6 +165,7 @@ impl LogManager {
             data_dir_count: dirs.len(),
             dirs,
             unusable: Vec::new(),
+            presence: Mutex::default(),
             logs: RwLock::default(),
             in_use: Arc::default(),
             offline: Mutex::default(),
@@ -392,6 +397,7 @@ impl LogManager {
         config: LogConfig,
         now_ms: i64,
     ) -> Result<Log, StorageError> {
+        self.check_not_gone(log_dir)?;
         let _call = log_dir.calls.begin();
         let dir = log_dir.path().join(topic_partition.to_string());
         // The new log must not inherit the checkpointed offsets of a deleted one with the same name.

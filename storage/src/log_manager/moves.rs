@@ -188,6 +188,7 @@ impl LogManager {
         name: &str,
     ) -> Result<(), StorageError> {
         let topic_partition = log.topic_partition().clone();
+        self.check_not_gone(target)?;
         let final_dir = target.path().join(topic_partition.to_string());
         if is_present(&final_dir) {
             return Err(StorageError::io(

@@ -39,7 +39,8 @@ impl LogManager {
     }
 
     /// Flushes logs whose `flush.ms` is over and segments that were rolled, builds damaged indexes again, and
-    /// closes idle files. Syncs the log directories in which partitions were created or deleted.
+    /// closes idle files. Syncs the log directories in which partitions were created or deleted. Takes logs offline
+    /// whose files were removed from outside.
     pub fn run_flush(&self, now_ms: i64) {
         (0..self.dir_count()).for_each(|dir| self.run_flush_in(dir, now_ms));
     }
@@ -56,12 +57,13 @@ impl LogManager {
         let Some(log_dir) = self.dirs.get(dir) else {
             return;
         };
+        let mut logs = self.logs_in_use();
+        logs.retain(|log| log.lies_in(log_dir));
+        self.look_for_losses(log_dir, &logs);
         self.release_space_if_short(log_dir);
         if let Err(error) = log_dir.sync_if_changed() {
             tracing::error!(log_dir = %log_dir.path().display(), error = %error.into_source(), "flush failed");
         }
-        let mut logs = self.logs_in_use();
-        logs.retain(|log| log.lies_in(log_dir));
         // For all logs before the first flush, which may take long.
         logs.iter().for_each(|log| log.sweep_upkeep(now_ms));
         logs.iter().for_each(|log| log.start_idle_writeback());

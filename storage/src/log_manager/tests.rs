@@ -6,6 +6,7 @@ mod log_starts;
 mod many_logs;
 mod moves;
 mod reconfiguring;
+mod vanished;
 
 use super::*;
 use crate::record_batch::RecordBatchBuilder;

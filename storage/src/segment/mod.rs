@@ -431,6 +431,11 @@ impl Segment {
         self.txn_index.retire();
     }
 
+    /// Whether the segment is [detached from its paths](Self::retire).
+    pub(crate) fn is_retired(&self) -> bool {
+        self.log.is_retired()
+    }
+
     /// Gives the `.log` file the modification time of that of `other`, which it replaces, so that retention sees the
     /// same age.
     pub(crate) fn copy_modified_time(&self, other: &Self) -> io::Result<()> {

@@ -52,6 +52,11 @@ impl Segment {
         files.filter_map(|file| file.unsynced_file().map(|open| (file.path(), open)))
     }
 
+    /// The descriptor through which the next append would write, if one is open.
+    pub(crate) fn descriptor(&self) -> Option<Arc<File>> {
+        self.log.cached_file().or_else(|| self.log.unsynced_file())
+    }
+
     /// Takes over `file`, a descriptor with unsynced writes, if the file name in `path` is one of this segment's. The
     /// segment then reports a failure of those writes.
     pub(crate) fn adopt(&self, path: &Path, file: &Arc<File>) {

@@ -16,6 +16,8 @@ use crate::security::Reloading;
 
 /// How long connections may take to send what they owe when the broker stops.
 const CONNECTION_GRACE: Duration = Duration::from_secs(3);
+/// How often the node checks that it still has its metadata log and a log directory.
+const DATA_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A node that serves, with what is needed to stop it.
 pub struct RunningBroker {
@@ -46,7 +48,7 @@ impl RunningBroker {
     }
 
     /// Waits until this node cannot go on, and says why: its copy of the metadata no longer follows the cluster's, its
-    /// controller can write none, or it cannot report a failed log.
+    /// controller can write none, it cannot report a failed log, or its data was removed.
     pub async fn until_failed(&self) -> Arc<str> {
         let timeout_ms = self.broker.config.current().log_dir_failure_timeout_ms;
         let timeout = Duration::from_millis(timeout_ms.unsigned_abs());
@@ -55,6 +57,9 @@ impl RunningBroker {
             partition = self.broker.replicas.until_failure_is_unreported(timeout) => format!(
                 "the log of {partition} has failed, and the failure could not be reported to a controller within \
                  {timeout_ms} ms (log.dir.failure.timeout.ms): shutting down so that another broker can take over"
+            ).into(),
+            error = until_data_is_gone(self.broker.replicas.logs()) => format!(
+                "the node's data was removed while it was running, so it shuts down: {error}"
             ).into(),
         }
     }
@@ -117,6 +122,21 @@ impl RunningBroker {
             Err(error) => {
                 tracing::error!(%error, "closing the logs failed");
                 Ok(())
+            }
+        }
+    }
+}
+
+/// Waits until the metadata log or all log directories are gone.
+async fn until_data_is_gone(logs: &Arc<LogManager>) -> StorageError {
+    loop {
+        tokio::time::sleep(DATA_CHECK_INTERVAL).await;
+        let logs = Arc::clone(logs);
+        match task::spawn_blocking(move || logs.check_needed_dirs()).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => return error,
+            Err(error) => {
+                tracing::error!(%error, "cannot check that the node's data is still there")
             }
         }
     }

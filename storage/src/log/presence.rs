@@ -1,0 +1,63 @@
+//! Noticing that a log's files were removed from outside while it is open.
+//!
+//! Writes and syncs through the descriptor of an unlinked file succeed, so the log would go on acknowledging records
+//! that no file holds. Each sweep and each roll therefore checks the name of the active segment. An append does not.
+
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+
+use super::Log;
+use crate::errors::StorageError;
+use crate::segment::Segment;
+
+impl Log {
+    /// Takes the log offline if the file of its active segment is gone, or another has taken its place.
+    pub(crate) fn fail_if_gone(&self) {
+        let check = || {
+            self.check_open()?;
+            check_named(&*self.active_segment()?)
+        };
+        if check().is_ok() {
+            return;
+        }
+        // A truncation, a move or a deletion takes the file away too, and holds this lock meanwhile.
+        let _rewriting = self.rewriting.lock();
+        match check() {
+            Ok(()) | Err(StorageError::Closed(_) | StorageError::Offline { .. }) => {}
+            Err(error) if error.is_absence() => self.set_failed(error),
+            Err(error) => {
+                tracing::warn!(%error, "cannot check that the log's files are still there")
+            }
+        }
+    }
+
+    /// Fails, and takes the log offline, if the file of `active` is gone. A new segment would hide that.
+    pub(super) fn check_before_roll(&self, active: &Segment) -> Result<(), StorageError> {
+        check_named(active).inspect_err(|error| {
+            // The log retires a segment before it takes the file away itself.
+            if error.is_absence() && !active.is_retired() {
+                self.set_failed(error.clone());
+            }
+        })
+    }
+}
+
+/// Fails unless the segment's path leads to a file, and to the one that is open, if any.
+fn check_named(segment: &Segment) -> Result<(), StorageError> {
+    let path = segment.path();
+    let check = || {
+        let named = path.metadata()?;
+        let open = segment
+            .descriptor()
+            .map(|file| file.metadata())
+            .transpose()?;
+        if open.is_some_and(|open| (open.dev(), open.ino()) != (named.dev(), named.ino())) {
+            return Err(io::Error::new(
+                io::ErrorKind::NotFound,
+                "another file has taken its place",
+            ));
+        }
+        Ok(())
+    };
+    check().map_err(|error| StorageError::io("find the active segment", &path, error))
+}

@@ -30,6 +30,7 @@
 #![allow(unsafe_code)]
 
 mod open_files;
+mod recall;
 mod retire;
 mod shorten;
 mod sync_error;
@@ -50,6 +51,7 @@ use highwater_host::{fs, system};
 use memmap2::{Advice, MmapOptions};
 pub(crate) use open_files::check_spare_descriptors;
 use open_files::{Handles, with_room};
+pub(crate) use recall::recall_deleted;
 use retire::Retirement;
 use shorten::Loan;
 pub(crate) use sync_error::{SyncError, unless_absent, unless_full};
@@ -217,7 +219,7 @@ impl MappedFile {
 
     /// Maps `len` bytes of `file` into memory. Fails if the file is retired, that is, marked as deleted or replaced.
     fn new_map(&self, file: &File, len: u64, advice: Advice) -> io::Result<Arc<FileMap>> {
-        let map = FileMap::new(file, len, advice, &self.is_unreadable)?;
+        let map = FileMap::new(file, self.path(), len, advice, &self.is_unreadable)?;
         // Checked after the map is registered for `shorten`, whose caller retires the file first: either that sees the
         // map, or this check fails.
         self.retirement.check_path()?;
@@ -332,10 +334,11 @@ impl fmt::Debug for FileMap {
 }
 
 impl FileMap {
-    /// Maps the first `len` bytes of `file` read-only, with `advice` for the kernel's read-ahead. If a page cannot be
-    /// read later, it shows zeros and `is_unreadable` is set, instead of SIGBUS ending the process.
+    /// Maps the first `len` bytes of `file`, which is at `path`, read-only, with `advice` for the kernel's read-ahead.
+    /// If a page cannot be read later, it shows zeros and `is_unreadable` is set, instead of SIGBUS ending the process.
     fn new(
         file: &File,
+        path: PathBuf,
         len: u64,
         advice: Advice,
         is_unreadable: &Arc<AtomicBool>,
@@ -351,7 +354,7 @@ impl FileMap {
         let map = unsafe { MmapOptions::new().len(len).map(file)? };
         map.advise(advice)?;
         install_sigbus_handler()?;
-        Ok(Self(Some(Loan::of(map, file, is_unreadable)?)))
+        Ok(Self(Some(Loan::of(map, file, path, is_unreadable)?)))
     }
 
     /// The whole mapped range. It may reach beyond the file's end, where it must not be touched.

@@ -49,6 +49,8 @@ struct Map {
     /// Whether the map still shows nothing but its file.
     may_have_source: bool,
     calls: Option<Arc<DiskCalls>>,
+    /// Its file is deleted, and a full disk gets the file's space only when the map is gone.
+    is_recalled: bool,
 }
 
 /// The file from which `sendfile` may send a map's bytes. The reference is weak, so that it keeps no descriptor open.
@@ -111,6 +113,7 @@ pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
         source: None,
         may_have_source: true,
         calls: None,
+        is_recalled: false,
     }));
     for Shard(maps) in shards_of(map) {
         lock(maps).insert(start, Arc::clone(&known));
@@ -144,6 +147,19 @@ pub fn set_folder(map: &[u8], folder: &Path) {
     with_map(map.as_ptr().addr(), |map| {
         map.calls = calls;
     });
+}
+
+/// Asks whoever holds a part of a registered map to drop it, because a full disk needs the space of its deleted file.
+/// The bytes stay readable.
+#[doc(hidden)]
+pub fn recall(map: &[u8]) {
+    with_map(map.as_ptr().addr(), |map| map.is_recalled = true);
+}
+
+/// Whether `bytes` are part of a map that was [recalled](recall).
+#[doc(hidden)]
+pub fn is_recalled(bytes: &[u8]) -> bool {
+    with_map(bytes.as_ptr().addr(), |map| map.is_recalled) == Some(true)
 }
 
 /// Tells the disk watchdog that `bytes` are being read, until the result is dropped. `None` if they are not part of a

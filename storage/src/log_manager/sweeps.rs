@@ -9,6 +9,7 @@ use super::LogManager;
 use crate::checkpoint::CleanShutdownMark;
 use crate::errors::StorageError;
 use crate::log::{Log, limit_truncated_files};
+use crate::mapped_file::recall_deleted;
 use crate::types::TopicPartition;
 
 /// A log with new records takes several fsyncs to flush, and a disk serves many of them at once.
@@ -77,14 +78,18 @@ impl LogManager {
     }
 
     /// Removes deleted segments and partition directories whose `file.delete.delay.ms` is over; all of them if their
-    /// disk is full. Also removes the `.truncated` files, in which followers keep truncated batches, that are
-    /// too old or too many. Tries again to delete or set aside the logs for which that has failed.
+    /// disk is full, and connections are then asked to give up unsent records of deleted segments. Also removes the
+    /// `.truncated` files, in which followers keep truncated batches, that are too old or too many. Tries again to
+    /// delete or set aside the logs for which that has failed.
     pub fn delete_renamed(&self, now_ms: i64) {
         self.look_at_space();
         self.retry_removals();
         let mut with_files = self.logs_in_use();
         with_files.retain(|log| log.has_truncated_files());
         for log_dir in &self.dirs {
+            if log_dir.is_full() {
+                recall_deleted(log_dir.path());
+            }
             log_dir.unlink_deleted(now_ms);
             let mut logs = with_files.clone();
             logs.retain(|log| log.lies_in(log_dir));

@@ -5,6 +5,7 @@ mod links;
 mod log_starts;
 mod many_logs;
 mod moves;
+mod recall;
 mod reconfiguring;
 mod vanished;
 

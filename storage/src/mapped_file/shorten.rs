@@ -18,6 +18,7 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
+use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
 
@@ -31,12 +32,14 @@ use super::{MappedFile, replace_by_copy};
 type Key = (u64, u64, usize);
 
 /// Every map of the process. A reader may hold one longer than the segment or the log that made it.
-static MAPPINGS: Mutex<BTreeMap<Key, Weak<Mapping>>> = Mutex::new(BTreeMap::new());
+pub(super) static MAPPINGS: Mutex<BTreeMap<Key, Weak<Mapping>>> = Mutex::new(BTreeMap::new());
 
 /// One memory map of a file, and the parts of it that readers hold.
-struct Mapping {
-    map: Mmap,
-    key: Key,
+pub(super) struct Mapping {
+    pub(super) map: Mmap,
+    pub(super) key: Key,
+    /// Where the file was when it was mapped.
+    pub(super) path: PathBuf,
     /// One range for each [`Loan`].
     lent: Mutex<Vec<Range<usize>>>,
 }
@@ -91,12 +94,23 @@ pub(super) struct Loan(Arc<Mapping>, Range<usize>);
 impl Loan {
     /// Registers a new `map` of `file` for truncations and for the SIGBUS handler, which sets `is_unreadable` after a
     /// read error. Returns a handle on all its bytes, which stay valid while it is held, even if the file is truncated.
-    pub(super) fn of(map: Mmap, file: &File, is_unreadable: &Arc<AtomicBool>) -> io::Result<Self> {
+    pub(super) fn of(
+        map: Mmap,
+        file: &File,
+        path: PathBuf,
+        is_unreadable: &Arc<AtomicBool>,
+    ) -> io::Result<Self> {
         let (file, all) = (file.metadata()?, 0..map.len());
         let key = (file.dev(), file.ino(), map.as_ptr().addr());
         read_errors::register(&map, is_unreadable);
         let lent = Mutex::default();
-        let loan = Arc::new(Mapping { map, key, lent }).lend(all);
+        let loan = Arc::new(Mapping {
+            map,
+            key,
+            path,
+            lent,
+        })
+        .lend(all);
         MAPPINGS.lock().insert(key, Arc::downgrade(&loan.0));
         Ok(loan)
     }

@@ -76,6 +76,17 @@ pub(crate) fn short_of_memory(
     );
 }
 
+pub(crate) fn keeps_disk_space(ctx: &RequestContext) {
+    tracing::warn!(
+        peer = %ctx.peer,
+        listener = ctx.listener.name,
+        principal = ctx.session.principal(),
+        client_id = client_id(ctx),
+        detail = "the disk is full, and a response that the client has not read keeps the space of a deleted segment",
+        "closing connection"
+    );
+}
+
 pub(crate) fn revoked(ctx: &RequestContext, detail: &str) {
     ctx.metrics.count_refused(CloseReason::SessionExpired);
     tracing::info!(

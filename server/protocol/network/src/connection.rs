@@ -13,6 +13,7 @@ mod holding;
 mod linger;
 mod logging_in;
 mod parked;
+mod recall;
 mod turn;
 
 use std::future::{Future, poll_fn};
@@ -76,6 +77,8 @@ pub(super) struct Connection {
     /// The client is above a quota: no request is handled before this ends.
     muted: Option<Pin<Box<Sleep>>>,
     holdings: Holdings,
+    /// When the unsent responses are next checked for records of deleted segments.
+    recall_timer: Option<Pin<Box<Sleep>>>,
     /// The memory of the heavy request that is handled in this turn.
     working: Option<Grant>,
     turn: Turn,
@@ -113,6 +116,7 @@ impl Connection {
             opening: None,
             muted: None,
             holdings: Holdings::default(),
+            recall_timer: None,
             working: None,
             turn: Turn::default(),
             frames: FrameReader::new(config.socket_request_max_bytes),
@@ -149,6 +153,7 @@ impl Connection {
         self.open.register(cx.waker());
         ready!(self.turn.poll_begin(cx));
         match self.poll_turn(cx) {
+            Ok(Poll::Pending) if self.poll_recalled(cx).is_ready() => Poll::Ready(End::Broken),
             Ok(Poll::Pending) => self.poll_pause(cx),
             Ok(end) => end,
             Err(error) => {

@@ -26,12 +26,12 @@ use crate::{
 };
 
 const NAME: &str = "broker.test";
-const PORT: u16 = 1;
+pub(crate) const PORT: u16 = 1;
 /// Less than a frame, so that reads and writes are partial.
 const PIPE_BYTES: usize = 7;
 
 #[derive(Default)]
-struct MemoryHost(Mutex<HashMap<SocketAddr, mpsc::UnboundedSender<Stream>>>);
+pub(crate) struct MemoryHost(Mutex<HashMap<SocketAddr, mpsc::UnboundedSender<Stream>>>);
 
 impl Host for MemoryHost {
     fn resolve(&self, _: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
@@ -104,6 +104,22 @@ impl RequestHandler for Handler {
     }
 }
 
+/// Starts a server on the present host.
+pub(crate) fn serve(handler: impl RequestHandler) -> SocketServer {
+    let listener = ListenerConfig {
+        name: "PLAINTEXT".to_owned(),
+        kind: ListenerKind::Broker,
+        host: NAME.to_owned(),
+        port: PORT,
+        advertised_host: NAME.to_owned(),
+        advertised_port: PORT,
+    };
+    let mut server =
+        SocketServer::bind(&[listener], NetworkConfig::default(), Arc::default()).unwrap();
+    server.start(&Arc::new(handler));
+    server
+}
+
 async fn connection_id(client: &Client) -> String {
     let response = client.call(&MetadataRequest::default()).await.unwrap();
     response.cluster_id.unwrap().to_string()
@@ -114,17 +130,7 @@ fn a_client_talks_to_a_server_without_a_real_socket() {
     let _host = highwater_host::enter(Arc::new(MemoryHost::default()));
     // This runtime has no I/O driver: a real socket would panic.
     task::build_timer_runtime().unwrap().block_on(async {
-        let listener = ListenerConfig {
-            name: "PLAINTEXT".to_owned(),
-            kind: ListenerKind::Broker,
-            host: NAME.to_owned(),
-            port: PORT,
-            advertised_host: NAME.to_owned(),
-            advertised_port: PORT,
-        };
-        let mut server =
-            SocketServer::bind(&[listener], NetworkConfig::default(), Arc::default()).unwrap();
-        server.start(&Arc::new(Handler));
+        let server = serve(Handler);
         let config = ClientConfig::named(StrBytes::from_static_str("test"));
         let client = Client::new(NAME, PORT, Arc::new(config));
 

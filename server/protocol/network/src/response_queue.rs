@@ -80,6 +80,16 @@ impl ResponseQueue {
         self.outgoing_bytes + self.waiting_bytes
     }
 
+    /// The pieces that make up [`Self::queued_bytes`].
+    pub(crate) fn queued_pieces(&self) -> impl Iterator<Item = &Bytes> {
+        let waiting = self.slots.iter().filter_map(|(_, slot)| match slot {
+            Slot::Ready(body) => Some(body.pieces()),
+            _ => None,
+        });
+        let outgoing = self.outgoing.iter().map(|(piece, _)| piece);
+        outgoing.chain(waiting.flatten())
+    }
+
     /// The memory of the requests in flight.
     pub(crate) fn request_bytes(&self) -> usize {
         self.request_bytes

@@ -234,6 +234,12 @@ impl ResponseBody {
         std::iter::once(self.first).chain(self.rest)
     }
 
+    /// As [`Self::into_pieces`], without taking them.
+    #[doc(hidden)]
+    pub fn pieces(&self) -> impl Iterator<Item = &Bytes> {
+        std::iter::once(&self.first).chain(&self.rest)
+    }
+
     /// The whole frame in one buffer; for tests and tools.
     pub fn to_vec(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.len());

@@ -16,7 +16,8 @@ use super::model::{Entry, FileInode};
 use super::state::{Descriptor, State};
 use crate::scheduler::{crash, preempt};
 
-const TOTAL_BYTES: u64 = 100 << 30;
+/// What a disk without a size of its own reports. Half of it is free, whatever is written.
+const TOTAL_BYTES: usize = 100 << 30;
 const HANG_POLL: Duration = Duration::from_millis(200);
 
 /// Files outside the root are the operating system's, without faults.
@@ -265,10 +266,10 @@ impl Disk {
         self.wait(path, 0);
         let state = self.state();
         fs::metadata(state.real_path(path)?)?;
-        let full = state.faults.full.as_ref();
+        let total_bytes = (state.capacity).map_or(TOTAL_BYTES, |capacity| capacity.total_bytes);
         Ok(Space {
-            total_bytes: TOTAL_BYTES,
-            usable_bytes: full.map_or(TOTAL_BYTES / 2, |full| full.free_bytes as u64),
+            total_bytes: total_bytes as u64,
+            usable_bytes: state.free_bytes().unwrap_or(TOTAL_BYTES / 2) as u64,
         })
     }
 

@@ -149,20 +149,7 @@ impl Faults {
         part.is_some_and(|part| path.to_string_lossy().contains(part))
     }
 
-    pub(super) fn refuses_names(&self) -> bool {
-        self.full
-            .as_ref()
-            .is_some_and(|full| full.refuses_names && full.free_bytes == 0)
-    }
-
-    /// The size to which a file with `allocated` bytes can grow.
-    pub(super) fn max_len(&self, allocated: usize) -> usize {
-        self.full
-            .as_ref()
-            .map_or(usize::MAX, |full| allocated + full.free_bytes)
-    }
-
-    /// Changes the space of a file to `len`, which is at most [`Self::max_len`].
+    /// Changes the space of a file to `len`, for which the disk has room.
     pub(super) fn allocate(&mut self, allocated: &mut usize, len: usize) {
         if let Some(full) = &mut self.full {
             full.free_bytes = full.free_bytes + *allocated - len;

@@ -7,6 +7,7 @@ use fastrand::Rng;
 
 use super::faults::{Fault, Faults, Full, Operation, Speed};
 use super::model::{Entry, Listing};
+use super::space::Capacity;
 use super::state::State;
 use super::{leaks, maps};
 
@@ -47,6 +48,29 @@ impl Disk {
     /// Makes every fsync, and now and then another call, take up to `max_ms`.
     pub fn set_sync_delay(&self, max_ms: u64) {
         self.state().faults.max_delay_ms = max_ms;
+    }
+
+    /// Gives the disk a size, of which its files take their share. That is no fault, so nothing ends it.
+    pub fn set_capacity(&self, total_bytes: usize) {
+        let state = &mut *self.state();
+        state.capacity = Some(Capacity {
+            total_bytes,
+            foreign_bytes: 0,
+            refuses_names: state.rng.bool(),
+        });
+    }
+
+    /// What can still be written; `None` if there is no limit.
+    pub fn free_bytes(&self) -> Option<usize> {
+        self.state().free_bytes()
+    }
+
+    /// Another program takes all that is free now, for good. The disk must have a [size](Self::set_capacity).
+    pub fn take_free_space(&self) {
+        let mut state = self.state();
+        let free_bytes = state.free_bytes().unwrap_or(0);
+        let capacity = state.capacity.as_mut().expect("the disk has a size");
+        capacity.foreign_bytes += free_bytes;
     }
 
     /// A full disk has a few bytes left, besides what files have reserved and what is freed later.

@@ -11,6 +11,7 @@ mod handle;
 mod leaks;
 mod maps;
 mod model;
+mod space;
 mod state;
 #[cfg(test)]
 mod tests;

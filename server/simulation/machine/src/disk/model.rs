@@ -188,6 +188,18 @@ impl Model {
         listing
     }
 
+    /// The space of all files that have a name.
+    pub(super) fn allocated_bytes(&self) -> usize {
+        let (mut bytes, mut next) = (0, vec![ROOT]);
+        while let Some(id) = next.pop() {
+            match self.files.get(&id) {
+                Some(file) => bytes += file.allocated_bytes,
+                None => next.extend(self.dirs[&id].entries().values()),
+            }
+        }
+        bytes
+    }
+
     /// Durably replaces `path` and all below it by what `source` has there.
     pub(super) fn replace(&mut self, path: &Path, source: &Listing) {
         if path.as_os_str().is_empty() {

@@ -16,6 +16,7 @@ use rustix::io::Errno;
 use super::directory::InodeId;
 use super::faults::Faults;
 use super::model::{Entry, Listing, Model};
+use super::space::Capacity;
 
 /// An open file or directory.
 #[derive(Debug, Clone)]
@@ -33,6 +34,7 @@ pub(super) struct State {
     pub(super) root: Arc<Path>,
     pub(super) model: Model,
     pub(super) faults: Faults,
+    pub(super) capacity: Option<Capacity>,
     pub(super) rng: Rng,
     /// Closing goes unnoticed: an entry stays until its number is used again.
     pub(super) descriptors: BTreeMap<RawFd, Descriptor>,
@@ -52,6 +54,7 @@ impl State {
             root,
             model: Model::new(),
             faults: Faults::default(),
+            capacity: None,
             rng,
             descriptors: BTreeMap::new(),
             opened: BTreeSet::new(),
@@ -97,7 +100,7 @@ impl State {
                 fs::remove_file(real)?;
                 return Err(Errno::IO.into());
             }
-            None if self.faults.refuses_names() => {
+            None if self.refuses_names() => {
                 fs::remove_file(real)?;
                 return Err(Errno::NOSPC.into());
             }
@@ -134,14 +137,12 @@ impl State {
         position: u64,
         now: SystemTime,
     ) -> io::Result<usize> {
+        let free_bytes = self.free_bytes().unwrap_or(usize::MAX);
         let Some(inode) = self.model.file(id).filter(|_| !bytes.is_empty()) else {
             return file.write_at(bytes, position);
         };
         let start = position as usize;
-        let end = self
-            .faults
-            .max_len(inode.allocated_bytes)
-            .min(start + bytes.len());
+        let end = (inode.allocated_bytes.saturating_add(free_bytes)).min(start + bytes.len());
         if end <= start {
             return Err(Errno::NOSPC.into());
         }
@@ -175,10 +176,11 @@ impl State {
 
     /// Only in the model: on tmpfs it would take real memory.
     pub(super) fn reserve(&mut self, id: InodeId, len: usize) -> io::Result<()> {
+        let free_bytes = self.free_bytes().unwrap_or(usize::MAX);
         if let Some(inode) = self.model.file(id)
             && len > inode.allocated_bytes
         {
-            if len > self.faults.max_len(inode.allocated_bytes) {
+            if len - inode.allocated_bytes > free_bytes {
                 return Err(Errno::NOSPC.into());
             }
             self.faults.allocate(&mut inode.allocated_bytes, len);
@@ -191,7 +193,7 @@ impl State {
         match (self.model.find(path), path.parent()) {
             (Some(id), _) if recursive && self.model.file(id).is_none() => return Ok(()),
             (None, _) if self.faults.is_failed => return Err(Errno::IO.into()),
-            (None, _) if self.faults.refuses_names() => return Err(Errno::NOSPC.into()),
+            (None, _) if self.refuses_names() => return Err(Errno::NOSPC.into()),
             (None, Some(parent)) if recursive => self.create_dir(parent, true)?,
             _ => {}
         }

@@ -148,6 +148,30 @@ fn a_full_disk_has_only_reserved_and_freed_space() {
 }
 
 #[test]
+fn a_disk_with_a_size_has_what_its_files_and_other_programs_leave() {
+    outcomes(|disk| {
+        let space =
+            || (disk.space(disk.root())).map(|space| (space.total_bytes, space.usable_bytes));
+        put(disk, "folder/old", &"1".repeat(300))?;
+        disk.set_capacity(1000);
+        let file = put(disk, "a", "")?;
+        disk.reserve(&file, 200)?;
+        assert_eq!(space()?, (1000, 500));
+        assert_eq!(disk.write_at(&file, &[1; 2000], 0)?, 700);
+        assert_eq!(errno(disk.write_at(&file, &[1], 700)), Some(Errno::NOSPC));
+        disk.set_len(&file, 600)?;
+        disk.take_free_space();
+        disk.clear_faults();
+        assert_eq!(errno(disk.reserve(&file, 601)), Some(Errno::NOSPC));
+        disk.remove_dir_all(&at(disk, "folder"))?;
+        assert_eq!(space()?, (1000, 300));
+        disk.empty("");
+        assert_eq!(space()?, (1000, 900));
+        Ok(())
+    });
+}
+
+#[test]
 fn a_nearly_full_disk_takes_what_fits() {
     let written = outcomes(|disk| {
         disk.set_nearly_full(1500);

@@ -42,6 +42,8 @@ struct Node {
     /// How many faults keep it from reporting its logs now, and when one last did.
     hindrances: usize,
     hindered_ms: Option<u64>,
+    /// When each replica was last seen with a log that had failed or could not be opened.
+    offline_ms: BTreeMap<(TopicId, i32), u64>,
     /// Those of its present run.
     replicas: BTreeMap<(TopicId, i32), Weak<Partition>>,
 }
@@ -207,6 +209,16 @@ impl Exposure {
             self.node(node, |node| node.hindrances -= 1);
             self.on_hindered(node);
         }
+    }
+
+    /// The log of the node's replica has failed or could not be opened. A log that only cannot grow is not offline.
+    pub(crate) fn on_offline(&self, node: i32, topic: TopicId, index: i32, now_ms: u64) {
+        self.node(node, |node| node.offline_ms.insert((topic, index), now_ms));
+    }
+
+    /// When the replica was last seen [offline](Self::on_offline).
+    pub(crate) fn offline_ms(&self, node: i32, topic: TopicId, index: i32) -> Option<u64> {
+        self.node(node, |node| node.offline_ms.get(&(topic, index)).copied())
     }
 
     pub(crate) fn was_hindered_since(&self, node: i32, since_ms: u64) -> bool {

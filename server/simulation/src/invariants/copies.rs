@@ -13,6 +13,7 @@ use highwater_replication::runtime::partition::RoleView;
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId, TopicPartition};
 use simulation_machine::now_ms;
 
+use super::absence::{is_offline, recent_ms};
 use super::files;
 use super::judges::excuses::{Candidate, Damage, Election, Excuse, Missing};
 use super::judges::min_isr;
@@ -22,8 +23,6 @@ use crate::exposure::{Exposure, Loss};
 use crate::settings::Timing;
 use crate::story::{self, Kind};
 
-/// A broker that was hindered needs a session to get through to the controller again, and this much more.
-const RECONNECT_MS: u64 = 2000;
 /// The observer may see an image so much later than the controller made it.
 const LATE_IMAGE_MS: u64 = 500;
 
@@ -325,8 +324,7 @@ impl Copies {
     }
 
     fn was_hindered(&self, node: i32) -> bool {
-        let since_ms = now_ms().saturating_sub(Timing::of_seed().session_ms + RECONNECT_MS);
-        self.exposure.was_hindered_since(node, since_ms)
+        self.exposure.was_hindered_since(node, recent_ms())
     }
 
     fn read_if_open(&mut self, node: i32) {
@@ -363,7 +361,12 @@ impl Copies {
                 copy.is_some_and(|copy| copy.is_closed)
                     || epoch.is_none_or(|epoch| self.exposure.has_ended(node, epoch))
                     || old.map(|old| old.epoch) != epoch
-                    || !image.has_online_directory(id, state)
+                    || is_offline(
+                        image.has_online_directory(id, state),
+                        state.directory_of(id),
+                        (self.exposure).offline_ms(node, self.topic_id, self.name.partition),
+                        recent_ms(),
+                    )
                     || self.was_hindered(node)
             };
             let mut log = copy.map(|copy| copy.log.clone()).unwrap_or_default();

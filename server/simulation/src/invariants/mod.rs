@@ -6,6 +6,7 @@
 //! A new invariant is a function that returns a `Verdict`, added to `CHECKS` in `judges/replica.rs` (one replica over
 //! time) or `judges/derived.rs` (indexes and checkpoints). One that compares nodes is called from `cluster.rs`.
 
+mod absence;
 mod cluster;
 mod copies;
 mod files;

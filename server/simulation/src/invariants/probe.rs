@@ -1,6 +1,6 @@
 //! The tasks that watch a node from inside its process.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -8,10 +8,13 @@ use highwater_broker::broker::Broker;
 use highwater_config::BrokerConfig;
 use highwater_controller::{QuorumServer, QuorumVote};
 use highwater_metadata::MetadataSubscriber;
+use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::offset_watch::Registration;
 use highwater_replication::runtime::partition::Partition;
+use highwater_storage::BrokerId;
 use parking_lot::Mutex;
 use simulation_machine::disk::Disk;
+use simulation_machine::now_ms;
 use tokio::sync::Notify;
 
 use super::cluster::Cluster;
@@ -151,7 +154,7 @@ impl Probe {
             is_stopping: broker.is_stopping(),
         };
         if node.offline_replicas > 0 {
-            self.exposure.on_hindered(self.reporter.id);
+            self.report_offline(&applying, &partitions);
         }
         // The metadata first: replicas are judged by metadata that is no older than what they have acted on.
         self.reporter.report(|cluster, id| {
@@ -180,6 +183,20 @@ impl Probe {
         for partition in &partitions {
             let verdict = self.check_derived_state(broker, partition);
             self.enforce_at(partition, verdict);
+        }
+    }
+
+    /// Notes which of the node's replicas in `image` have no working log among the `open` ones.
+    fn report_offline(&self, image: &ClusterImage, open: &[Arc<Partition>]) {
+        let id = self.reporter.id;
+        let working = open.iter().filter(|open| open.log().failure().is_none());
+        let working = BTreeSet::from_iter(working.map(|partition| key_of(partition)));
+        for topic in image.topics() {
+            for (index, state) in (0..).zip(topic.partitions.iter()) {
+                if state.replicas.contains(&BrokerId(id)) && !working.contains(&(topic.id, index)) {
+                    self.exposure.on_offline(id, topic.id, index, now_ms());
+                }
+            }
         }
     }
 

@@ -27,6 +27,13 @@ fn only_librdkafka_waits_for_a_failover_and_is_told_of_the_dead_leader() {
     assert_seeds_pass("4", &["--event=failover"]);
 }
 
+/// Three seeds fill one, two and all disks.
+#[test]
+fn full_disks_stop_only_producers_and_only_until_a_deletion() {
+    assert_seeds_pass("3", &["--event=full-disks"]);
+    assert_seeds_pass("3", &["--event=last-byte"]);
+}
+
 #[test]
 fn the_options_of_one_seed_are_refused_with_many() {
     for option in ["--json", "--log=warn", "--dir=unused"] {

@@ -187,7 +187,7 @@ impl<'a> Witness<'a> {
 }
 
 /// The offset and the checksum of each.
-fn batches(bytes: &Bytes) -> Vec<(i64, u32)> {
+pub(super) fn batches(bytes: &Bytes) -> Vec<(i64, u32)> {
     let valid = Batches::new(bytes).map_while(Result::ok);
     valid
         .map(|(header, _)| (header.base_offset, header.crc))

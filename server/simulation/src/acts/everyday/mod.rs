@@ -5,6 +5,7 @@ mod bystander;
 mod catch_up;
 mod disks;
 mod failover;
+mod full_disks;
 mod reassignment;
 
 use std::fmt;
@@ -16,6 +17,7 @@ use fastrand::Rng;
 use simulation_machine::network::LinkFault;
 
 use self::bystander::Bystander;
+use self::full_disks::Filler;
 use crate::cluster::Cluster;
 use crate::node::Node;
 use crate::plan::one_of;
@@ -43,6 +45,10 @@ pub(crate) enum Event {
     Reassignment,
     /// A leader dies while librdkafka and other clients ask for metadata
     Failover,
+    /// Producers fill the disks of one, two or all nodes, until the operator deletes something
+    FullDisks,
+    /// The same, but another program takes the last byte
+    LastByte,
 }
 
 impl Event {
@@ -58,6 +64,7 @@ impl Event {
                 "metadata.log.max.record.bytes.between.snapshots",
                 catch_up::MISSED_BYTES.to_string(),
             )],
+            Self::FullDisks | Self::LastByte => full_disks::settings(),
             _ => Vec::new(),
         }
     }
@@ -81,6 +88,8 @@ pub(crate) fn play(cluster: &Cluster, event: Event, rng: &mut Rng) {
         Event::Truncation => disks::truncation(cluster, rng),
         Event::Reassignment => reassignment::below_min_isr(cluster, rng),
         Event::Failover => failover::tell_librdkafka(cluster, rng),
+        Event::FullDisks => full_disks::play(cluster, Filler::Producers, rng),
+        Event::LastByte => full_disks::play(cluster, Filler::OtherProgram, rng),
     }
     cluster.wait_until_whole();
 }
@@ -125,9 +134,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_event_has_its_turn_within_88_seeds() {
+    fn each_event_has_its_turn_within_110_seeds() {
         assert_eq!(
-            Vec::from_iter((0..88).filter_map(Event::of_seed)),
+            Vec::from_iter((0..110).filter_map(Event::of_seed)),
             Event::value_variants()
         );
     }

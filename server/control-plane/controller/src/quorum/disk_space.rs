@@ -46,13 +46,13 @@ impl DiskSpace {
         let take = || {
             #[cfg(test)]
             self.full_disk.refuse()?;
-            self.store.reserve(bytes)?;
             Ok(self.log.reserve_space(bytes + STEP_BYTES)?)
         };
         let reserved = if may_use_reserve {
-            self.reserve.lock().write_when_full(take)
+            (self.store.reserve_urgently(bytes))
+                .and_then(|()| self.reserve.lock().write_when_full(take))
         } else {
-            take()
+            self.store.reserve(bytes).and_then(|()| take())
         };
         reserved.inspect_err(|_| self.room.set(false))
     }

@@ -33,6 +33,7 @@ use super::log_file::LogFile;
 use super::log_record::{AppliedState, Contents, Record, Slot, corrupt, decode, encode};
 use super::member::StoredMembership;
 use super::types::{Entry, LogId, QuorumTypes, StorageError, Vote, vote_for_nobody};
+use crate::reserve::Reserve;
 
 /// The most bytes of entries that are read for one AppendEntries request. A larger entry is sent alone.
 const MAX_READ_BYTES: u64 = 1 << 20;
@@ -62,6 +63,8 @@ struct Inner {
     pending_purge: Option<LogId>,
     /// The index after the last entry of the snapshot on disk. While it is `None`, purges are written at once.
     snapshot_end: Option<u64>,
+    /// Its lock is taken after that of the log.
+    reserve: Option<Arc<Mutex<Reserve>>>,
     /// Updated after each change. Its lock is never held during I/O.
     summary: Arc<Mutex<Summary>>,
 }
@@ -87,6 +90,7 @@ impl LogStore {
             contents,
             pending_purge: None,
             snapshot_end: None,
+            reserve: None,
             summary: Arc::clone(&summary),
         };
         // Sync what was read: a follower acknowledges entries that it has already without writing them again.
@@ -183,6 +187,19 @@ impl LogStore {
         self.inner.lock().file.reserve(bytes)
     }
 
+    /// As [`Self::reserve`], but a full disk costs the [`Reserve`].
+    pub(super) fn reserve_urgently(&self, bytes: u64) -> Result<(), MetadataError> {
+        self.inner
+            .lock()
+            .write_when_full(|file| file.reserve(bytes))
+    }
+
+    /// Lets writes that find the disk full use `reserve`. On a copy-on-write file system such as btrfs, even a write
+    /// into allocated space can, and its failure would end the controller.
+    pub(super) fn fall_back_on(&self, reserve: Arc<Mutex<Reserve>>) {
+        self.inner.lock().reserve = Some(reserve);
+    }
+
     /// Makes every later entry and vote be synced before it counts as stored ([`Durability::Always`]), as peers
     /// require, and syncs what has been written so far.
     pub(super) fn sync_always(&self) -> Result<(), MetadataError> {
@@ -258,12 +275,26 @@ impl LogStore {
 impl Inner {
     /// Appends `records` to the file with one write, without a sync, and applies them to the state in memory.
     fn write(&mut self, records: Vec<Record>) -> Result<(), MetadataError> {
-        let encoded: Result<Vec<_>, _> = records.iter().map(encode).collect();
-        for (record, extent) in records.into_iter().zip(self.file.append(&encoded?)?) {
+        let encoded = records.iter().map(encode).collect::<Result<Vec<_>, _>>()?;
+        let extents = self.write_when_full(|file| file.append(&encoded))?;
+        for (record, extent) in records.into_iter().zip(extents) {
             self.contents.take(record, extent);
         }
         self.update_summary();
         Ok(())
+    }
+
+    /// Runs `write`, and on a full disk again with the help of the [`Reserve`]. Only then does it wait for that lock.
+    fn write_when_full<T>(
+        &mut self,
+        write: impl Fn(&mut LogFile) -> Result<T, MetadataError>,
+    ) -> Result<T, MetadataError> {
+        match (write(&mut self.file), &self.reserve) {
+            (Err(error), Some(reserve)) if error.is_storage_full() => {
+                reserve.lock().write_when_full(|| write(&mut self.file))
+            }
+            (written, _) => written,
+        }
     }
 
     /// Copies the current vote, last log id and identity to the [`Summary`]. Other threads read them there without

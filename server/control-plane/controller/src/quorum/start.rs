@@ -63,6 +63,7 @@ impl Quorum {
             store.reserve(0)?;
             Ok(store)
         })?;
+        store.fall_back_on(Arc::clone(&reserve));
         let mut copy_detector = CopyDetector::open(&dir)?;
         let awaits_bootstrap_server = origin::awaits_bootstrap_server(&store, &replica, settings)?;
         let (membership, admitted_id) =

@@ -354,7 +354,7 @@ fn a_follower_that_cannot_append_leaves_at_once_and_stays_out() {
     let proposal = effects.proposal.expect("B3 leaves");
     assert_eq!(members(&proposal).len(), 2);
     assert_eq!(leading.state.isr().leaving(), [B3]);
-    leading.told(1, 2, &[B1, B2]);
+    let _ = leading.told(1, 2, &[B1, B2]);
     let fetch = FollowerFetch {
         replica: B3,
         broker_epoch: BrokerEpoch(30),

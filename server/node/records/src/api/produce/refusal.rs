@@ -9,7 +9,7 @@ use highwater_network::RequestContext;
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::Partition;
 use highwater_storage::log_config::MessageTimestampType;
-use highwater_storage::{AppendError, LogConfig, RecordError, TxnCheck};
+use highwater_storage::{AppendError, LogConfig, RecordError, StorageError, TxnCheck};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::produce_response::TopicProduceResponse;
 
@@ -23,7 +23,7 @@ use crate::part::RecordsPart;
 pub(super) type Checks = BTreeMap<EntryIndex, Result<TxnCheck, Refusal>>;
 
 /// Why an entry's batch is refused, as the client is told. For the errors that Apache Kafka has too, there is a message
-/// only with errors of single records, and after a failed verification.
+/// only with errors of single records, after a failed verification, and for a full disk.
 pub(super) struct Refusal {
     pub(super) error: ResponseError,
     pub(super) message: Option<String>,
@@ -149,6 +149,10 @@ impl Refusal {
                     record_errors,
                 },
             ) if !record_errors.is_empty() => (Some(message), record_errors),
+            // Without the path, which is not every producer's to know.
+            PartitionError::Append(AppendError::Storage(
+                ref error @ StorageError::Io { ref source, .. },
+            )) if error.is_storage_full() => (Some(source.to_string()), Vec::new()),
             _ => (None, Vec::new()),
         };
         Self {

@@ -1,13 +1,7 @@
 //! The floor of free space: who may still append to a disk that is filling up. Does no I/O.
 //!
-//! Appenders stop one after another, so that a full disk stops producers and nothing else:
-//!
-//! | appender | stops below | so that the rest is left for |
-//! |---|---|---|
-//! | producers | the floor | what other leaders have accepted |
-//! | followers | half of it | commits of offsets, and the ends of transactions |
-//! | coordinators | a quarter | their followers, and compaction |
-//! | those | an eighth | the metadata log, deletions and a restart, which are never stopped |
+//! Appenders stop one after another, each at half the mark of the one before, so that a full disk stops producers and
+//! nothing else. The crate's README says what each leaves room for.
 //!
 //! The file system's figure is only a hint: btrfs reports it late, and most quotas are not in it. So a write that finds
 //! the disk full stops producers and followers too, until a trial write succeeds.

@@ -1,7 +1,7 @@
 //! The floor of free space: who may still append to a disk that is filling up. Does no I/O.
 //!
-//! Appenders stop one after another, each at half the mark of the one before, so that a full disk stops producers and
-//! nothing else. The crate's README says what each leaves room for.
+//! Appenders stop one after another, so that a full disk stops producers and nothing else. The crate's README says
+//! what each leaves room for.
 //!
 //! The file system's figure is only a hint: btrfs reports it late, and most quotas are not in it. So a write that finds
 //! the disk full stops producers and followers too, until a trial write succeeds.
@@ -39,16 +39,19 @@ pub(crate) enum Appender {
     Producer,
     /// A follower that copies producers' records.
     Follower,
+    /// The compaction of producers' records.
+    Cleaner,
     /// A coordinator, with its own records or the marker of a transaction.
     Coordinator,
-    /// A follower that copies a coordinator's records, or compaction.
+    /// A follower that copies a coordinator's records, or their compaction.
     Essential,
 }
 
 impl Appender {
-    const ALL: [Self; 4] = [
+    const ALL: [Self; 5] = [
         Self::Producer,
         Self::Follower,
+        Self::Cleaner,
         Self::Coordinator,
         Self::Essential,
     ];
@@ -56,10 +59,6 @@ impl Appender {
     /// Whether this one is among the first `stopped` appenders.
     pub(crate) fn is_among(self, stopped: usize) -> bool {
         (self as usize) < stopped
-    }
-
-    fn mark(self, floor: u64) -> u64 {
-        floor >> self as u32
     }
 }
 
@@ -122,11 +121,11 @@ impl FreeSpace {
     /// more or less changes nothing.
     pub(crate) fn on_measured(&mut self, measured: Option<(u64, u64)>) {
         self.measured = measured.filter(|(total, _)| *total > 0);
-        let (floor, free) = (self.floor(), self.free());
         let is_below = |appender: &&Appender| {
             let was_stopped = appender.is_among(self.below_marks);
-            let margin = if was_stopped { floor / 16 } else { 0 };
-            free < appender.mark(floor).saturating_add(margin)
+            let mark = self.mark(**appender);
+            let margin = if was_stopped { mark / 16 } else { 0 };
+            self.free() < mark.saturating_add(margin)
         };
         self.below_marks = Appender::ALL.iter().take_while(is_below).count();
     }
@@ -164,9 +163,33 @@ impl FreeSpace {
         match (self.setting, self.measured) {
             (_, None) => 0,
             (Floor::Bytes(bytes), _) => bytes,
-            (Floor::Automatic, Some((total, _))) => (self.logs as u64 * FLOOR_BYTES_PER_LOG
-                + BASE_FLOOR_BYTES)
-                .min(total / SMALL_DISK_DIVISOR),
+            (Floor::Automatic, _) => self.automatic_floor(),
+        }
+    }
+
+    fn automatic_floor(&self) -> u64 {
+        let (total, _) = self.measured.unwrap_or_default();
+        (self.logs as u64 * FLOOR_BYTES_PER_LOG + BASE_FLOOR_BYTES).min(total / SMALL_DISK_DIVISOR)
+    }
+
+    /// The free bytes below which `appender` is stopped. A raised floor stops only producers' records earlier.
+    fn mark(&self, appender: Appender) -> u64 {
+        let floor = self.floor();
+        let eighth = floor.min(self.automatic_floor()) / 8;
+        match appender {
+            Appender::Producer => floor,
+            Appender::Follower => floor / 2,
+            Appender::Cleaner => 3 * eighth,
+            Appender::Coordinator => 2 * eighth,
+            Appender::Essential => eighth,
+        }
+    }
+
+    /// How many bytes are free above the mark of `appender`; `u64::MAX` if there is no floor.
+    pub(crate) fn left_for(&self, appender: Appender) -> u64 {
+        match self.floor() {
+            0 => u64::MAX,
+            _ => self.free().saturating_sub(self.mark(appender)),
         }
     }
 
@@ -181,7 +204,7 @@ impl FreeSpace {
     /// How many appenders are stopped.
     pub(crate) fn stopped(&self) -> usize {
         if self.looks_until_trial.is_some() && self.has_floor() {
-            self.below_marks.max(Appender::Coordinator as usize)
+            self.below_marks.max(Appender::Cleaner as usize)
         } else {
             self.below_marks
         }
@@ -197,12 +220,17 @@ impl FreeSpace {
         }
     }
 
-    /// Whether `appender` may write `bytes`. A write may cross its appender's mark, but not the next one.
+    /// Whether `appender` may write `bytes`. A write may go down to half of its mark, except that of compaction, which
+    /// would take the coordinators' space.
     pub(crate) fn admit(&self, appender: Appender, bytes: u64) -> Result<(), NoSpace> {
         let (free, floor) = (self.free(), self.floor());
+        let lowest = match appender {
+            Appender::Cleaner => self.mark(appender),
+            _ => self.mark(appender) / 2,
+        };
         match self.refusal() {
             Some(refusal) if appender.is_among(self.stopped()) => Err(refusal),
-            _ if free.saturating_sub(bytes) < appender.mark(floor) / 2 => {
+            _ if free.saturating_sub(bytes) < lowest => {
                 Err(NoSpace::TooLarge { bytes, free, floor })
             }
             _ => Ok(()),
@@ -222,7 +250,7 @@ impl FreeSpace {
             _ if !self.has_floor() => u64::MAX,
             None => MAX_ALLOWANCE_BYTES,
             Some((_, free)) => (free.saturating_sub(floor) / 8)
-                .max(floor / 64)
+                .max(self.mark(Appender::Essential) / 8)
                 .min(MAX_ALLOWANCE_BYTES),
         }
     }
@@ -241,7 +269,7 @@ impl FreeSpace {
 
 #[cfg(test)]
 mod tests {
-    use super::Appender::{Coordinator, Essential, Follower, Producer};
+    use super::Appender::{Cleaner, Coordinator, Essential, Follower, Producer};
     use super::*;
 
     const MIB: u64 = 1 << 20;
@@ -262,10 +290,33 @@ mod tests {
 
     #[test]
     fn appenders_stop_one_after_another() {
-        for (free_mib, first) in [(64, 0), (63, 1), (32, 1), (31, 2), (15, 3), (7, 4), (0, 4)] {
+        for (free_mib, first) in [
+            (64, 0),
+            (63, 1),
+            (32, 1),
+            (31, 2),
+            (23, 3),
+            (15, 4),
+            (7, 5),
+            (0, 5),
+        ] {
             let space = disk(TIB, free_mib * MIB);
             assert_eq!(admitted(&space), Appender::ALL[first..], "{free_mib} MiB");
         }
+    }
+
+    #[test]
+    fn a_raised_floor_stops_no_coordinator() {
+        let mut space = disk(TIB, 100 * MIB);
+        space.set_floor(Floor::Bytes(TIB / 2));
+        assert_eq!(admitted(&space), [Cleaner, Coordinator, Essential]);
+    }
+
+    #[test]
+    fn compaction_leaves_the_coordinators_their_space() {
+        let space = disk(TIB, 30 * MIB);
+        assert_eq!(space.admit(Cleaner, 6 * MIB), Ok(()));
+        assert!(space.admit(Cleaner, 7 * MIB).is_err());
     }
 
     #[test]
@@ -316,7 +367,7 @@ mod tests {
         let mut space = disk(TIB, TIB);
         space.on_write_failed();
         space.on_measured(Some((TIB, TIB)));
-        assert_eq!(admitted(&space), [Coordinator, Essential]);
+        assert_eq!(admitted(&space), [Cleaner, Coordinator, Essential]);
         let trials = [(); 7].map(|()| space.on_look().is_some());
         assert_eq!(trials, [true, false, false, false, false, true, false]);
         space.on_files_removed();

@@ -22,6 +22,8 @@ use crate::segment::Segment;
 use crate::types::TopicPartition;
 use crate::upkeep::DirUpkeep;
 
+pub(crate) use space::is_refusal;
+
 const LOCK_FILE: &str = ".lock";
 
 /// What forces files to disk. Tests put a disk in its place that fails.
@@ -91,6 +93,8 @@ pub(crate) struct LogDir {
     synced_changes: AtomicU64,
     waiting: Mutex<Vec<Waiting>>,
     space: space::Space,
+    /// Why the directory counts as gone, which it then does until a restart.
+    loss: OnceLock<StorageError>,
     failure_listener: OnceLock<FailureListener>,
     pub(crate) upkeep: DirUpkeep,
     pub(crate) calls: Arc<DiskCalls>,
@@ -139,6 +143,7 @@ impl LogDir {
             synced_changes: AtomicU64::new(0),
             waiting: Mutex::new(Vec::new()),
             space: space::Space::new(),
+            loss: OnceLock::new(),
             failure_listener: OnceLock::new(),
             upkeep: DirUpkeep::default(),
             calls: DiskCalls::new(path),
@@ -173,8 +178,24 @@ impl LogDir {
             .map_err(|error| StorageError::io("flush", &self.path, error.into_source()))
     }
 
+    /// Records that the directory was removed, emptied or unmounted.
+    pub(crate) fn set_gone(&self, loss: StorageError) {
+        if self.loss.set(loss.clone()).is_ok() {
+            tracing::error!(error = %loss, "a log directory is gone, and is not used until a restart");
+        }
+    }
+
+    /// Fails if the directory was found gone. Whatever has its name now is not locked, and a file that is left there
+    /// would keep the node from starting.
+    pub(crate) fn check_not_gone(&self) -> Result<(), StorageError> {
+        self.loss.get().cloned().map_or(Ok(()), Err)
+    }
+
     /// Takes partitions out of all checkpoints.
     pub(crate) fn forget(&self, partitions: &[TopicPartition]) -> Result<(), StorageError> {
+        if self.loss.get().is_some() {
+            return Ok(());
+        }
         [
             &self.log_start_offsets,
             &self.recovery_points,

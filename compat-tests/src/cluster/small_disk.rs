@@ -76,9 +76,9 @@ impl SmallDisk {
     /// # Errors
     /// I/O errors.
     pub fn leave_free(&self, mebibytes: u32) -> Result<()> {
+        let ballast = File::create(self.mounted_at.join(BALLAST))?;
         let space = rustix::fs::statvfs(&self.mounted_at)?;
         let excess = (space.f_bfree * space.f_frsize).saturating_sub(u64::from(mebibytes) << 20);
-        let ballast = File::create(self.mounted_at.join(BALLAST))?;
         Ok(rustix::fs::fallocate(
             ballast,
             FallocateFlags::empty(),
@@ -106,6 +106,18 @@ impl SmallDisk {
             }
         }
         Ok(())
+    }
+
+    /// Gives back a part of what [`SmallDisk::fill`] took.
+    ///
+    /// # Errors
+    /// I/O errors; also when nothing was filled.
+    pub fn give_back(&self, mebibytes: u32) -> Result<()> {
+        let filler = File::options()
+            .write(true)
+            .open(self.mounted_at.join(FILLER))?;
+        let len = filler.metadata()?.len();
+        Ok(filler.set_len(len.saturating_sub(u64::from(mebibytes) << 20))?)
     }
 
     /// Gives back what [`SmallDisk::fill`] took.

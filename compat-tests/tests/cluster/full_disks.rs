@@ -20,7 +20,7 @@ use serde_json::json;
 use crate::librdkafka::fill_in_transaction;
 use crate::support::{
     LATEST, LONG, elect_preferred, epochs_of_batches, offset_at, one, produce, produce_all,
-    set_topic_config,
+    set_topic_config, sizes_on_disk,
 };
 
 const ALL: [i32; 3] = [1, 2, 3];
@@ -191,12 +191,61 @@ fn one_full_broker_gives_up_its_leaderships_and_leaves_the_isr_until_it_has_room
         );
         assert_eq!(write(cluster, "led"), code::NONE);
 
+        // Below the floor it copies again, but would soon have to leave again.
+        cluster.disk(3).unwrap().give_back(3).unwrap();
+        for _ in 0..3 {
+            produce_all(&mut cluster.connect(1).unwrap(), "followed", "small");
+            eventually(Cluster::PATIENCE, "3 has caught up", || {
+                let [leader, follower] = [1, 3].map(|id| sizes_on_disk(cluster, id, "followed"));
+                (leader == follower).then_some(())
+            });
+        }
+        assert_eq!(cluster.partition(1, "followed", 0).unwrap().isr, [1, 2]);
+
         cluster.disk(3).unwrap().make_space().unwrap();
         cluster.wait_for_leader_and_isr("followed", 0, 1, &ALL);
         cluster.wait_for_leader_and_isr("led", 0, 1, &ALL);
         eventually(Cluster::PATIENCE, "3 may lead again", || {
             (elect_preferred(cluster, "led") == code::NONE).then_some(())
         });
+    });
+}
+
+#[test]
+fn a_leader_with_room_stops_producers_before_it_loses_the_followers_that_it_needs() {
+    on_disks(ClusterOptions::new(), TMPFS, |cluster| {
+        cluster.create_topic("orders", &[&ALL], &[("min.insync.replicas", "2")]);
+        for id in [2, 3] {
+            cluster.disk(id).unwrap().leave_free(7).unwrap();
+        }
+        assert_eq!(
+            fill_in_transaction(cluster, "orders"),
+            json!({"error": "KAFKA_STORAGE_ERROR", "read": "paid", "committed": 1})
+        );
+        assert_eq!(cluster.partition(1, "orders", 0).unwrap().isr, ALL);
+        cluster.disk(2).unwrap().leave_free(14).unwrap();
+        write_until(cluster, "orders", code::NONE);
+    });
+}
+
+#[test]
+fn a_leader_leaves_room_for_what_its_followers_have_yet_to_copy() {
+    let options = ClusterOptions::new().with_controller_apart();
+    on_disks(options, TMPFS, |cluster| {
+        cluster.create_topic("bulk", &[&ALL], &[]);
+        cluster.create_topic("orders", &[&[1, 2]], &[]);
+        cluster.pause(3).unwrap();
+        let mut connection = cluster.connect(1).unwrap();
+        let mut replies =
+            std::iter::repeat_with(|| produce(&mut connection, "bulk", 1, LONG, large()));
+        let refusal = replies
+            .find(|reply| reply.error_code != code::NONE)
+            .unwrap();
+        assert_eq!(refusal.error_code, code::KAFKA_STORAGE_ERROR);
+        assert!(refusal.error_message.unwrap().contains("have yet to copy"));
+        assert_eq!(write(cluster, "orders"), code::NONE);
+        cluster.resume(3).unwrap();
+        write_until(cluster, "bulk", code::NONE);
     });
 }
 

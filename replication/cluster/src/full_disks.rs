@@ -19,10 +19,10 @@ use super::topic_rules::{ReplicationDefaults, TopicRules};
 
 /// How often a broker measures its free space. It reports a change at once.
 pub const MEASURE_INTERVAL_MS: i64 = 1000;
-/// A leader is replaced only after its disk has been full this long. Disks tend to fill together, and by then the other
-/// brokers have reported theirs.
+/// A report moves a leadership only after it has stood this long. Disks tend to fill and to get room together, and by
+/// then the other brokers have reported theirs.
 const SETTLE_MS: i64 = MEASURE_INTERVAL_MS + 200;
-/// The most directories that are read from one heartbeat.
+/// The most directories that are read from one request.
 const MAX_DIRECTORIES: usize = 1000;
 
 /// Those of a broker's log directories whose room is not ample, by their ids.
@@ -37,15 +37,14 @@ impl FromIterator<(Uuid, Room)> for Shortages {
 }
 
 impl Shortages {
-    /// The value of the heartbeat's tagged field: for each directory its id, and 1 if it is full or else 0. `None` if
-    /// all have ample room.
-    pub fn encode(&self) -> Option<Vec<u8>> {
+    /// The value of the tagged field of heartbeats and fetches: for each directory its id, and 1 if it is full or else 0.
+    pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         for (id, room) in &self.0 {
             out.extend(id.as_bytes());
             out.push(u8::from(*room == Room::Full));
         }
-        (!out.is_empty()).then_some(out)
+        out
     }
 
     /// Reads what [`encode`](Self::encode) gave.
@@ -59,8 +58,16 @@ impl Shortages {
         Ok(Self(rooms))
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub fn is_any_full(&self) -> bool {
-        self.room_in(Uuid::nil()) == Room::Full
+        self.is_full(Uuid::nil())
+    }
+
+    pub fn is_full(&self, directory: Uuid) -> bool {
+        self.room_in(directory) == Room::Full
     }
 
     /// The room of `directory`. An unassigned one may be any.
@@ -75,7 +82,7 @@ impl Shortages {
 }
 
 /// The room of the replica of `partition` on broker `id`, and since when that broker has reported the same. `None`
-/// before its first heartbeat to this controller.
+/// before its first heartbeat to this controller, and for a release that reports none.
 fn room_of(
     image: &ClusterImage,
     liveness: &BrokerLiveness,
@@ -112,10 +119,12 @@ pub fn replace_full_leaders(
         // The rules are read lazily, because most passes change nothing.
         let mut rules = None;
         for (index, partition) in (0..).zip(&topic.partitions) {
-            let room = |id: BrokerId| room_of(image, liveness, partition, id);
-            let is_full = matches!(partition.leader.and_then(room),
-                Some((Room::Full, since_ms)) if now_ms - since_ms >= SETTLE_MS);
-            let has_room = |id: &BrokerId| matches!(room(*id), Some((Room::Ample, _)));
+            let settled = |id: BrokerId| {
+                let (room, since_ms) = room_of(image, liveness, partition, id)?;
+                (now_ms - since_ms >= SETTLE_MS).then_some(room)
+            };
+            let is_full = partition.leader.and_then(settled) == Some(Room::Full);
+            let has_room = |id: &BrokerId| settled(*id) == Some(Room::Ample);
             if !is_full || !partition.isr.iter().any(has_room) {
                 continue;
             }

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::alter_partition::AlterPartitionQueue;
 use super::deletion_queue::DeletionQueue;
 use super::flush_queues::FlushQueues;
+use super::follower_disks::FollowerDisks;
 use super::metrics::ReplicationMetrics;
 use super::settings::ReplicaSettings;
 use super::throttle::Throttle;
@@ -37,6 +38,7 @@ pub struct ReplicaContext {
     proposals: AlterPartitionQueue,
     pub(super) deletions: DeletionQueue,
     flushes: Arc<FlushQueues>,
+    pub(super) follower_disks: FollowerDisks,
     metrics: ReplicationMetrics,
     pub(super) traffic: TrafficByTopic,
     leader_throttle: Throttle,
@@ -60,6 +62,7 @@ impl ReplicaContext {
             proposals: AlterPartitionQueue::default(),
             deletions: DeletionQueue::default(),
             flushes: Arc::default(),
+            follower_disks: FollowerDisks::default(),
             metrics: ReplicationMetrics::default(),
             traffic: TrafficByTopic::default(),
             leader_throttle: Throttle::default(),
@@ -165,6 +168,11 @@ impl ReplicaContext {
     /// The partitions that wait for a flush.
     pub(super) fn flushes(&self) -> &Arc<FlushQueues> {
         &self.flushes
+    }
+
+    #[doc(hidden)]
+    pub fn follower_disks(&self) -> &FollowerDisks {
+        &self.follower_disks
     }
 
     pub fn metrics(&self) -> &ReplicationMetrics {

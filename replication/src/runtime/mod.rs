@@ -47,6 +47,8 @@ mod disk_space;
 pub mod error;
 pub mod fetcher;
 mod flush_queues;
+#[doc(hidden)]
+pub mod follower_disks;
 pub mod leader_endpoint;
 pub mod low_watermark_wait;
 pub mod metrics;

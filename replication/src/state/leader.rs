@@ -186,16 +186,16 @@ impl LeaderState {
         log: LogOffsets,
         moment: &Moment<'_>,
     ) -> Result<LeaderEffects, FollowerFetchRefusal> {
-        self.on_fetch(fetch, false, checked_in, read_log_end_offset, log, moment)
+        self.on_fetch(fetch, true, checked_in, read_log_end_offset, log, moment)
     }
 
-    /// Like [`on_follower_fetch`](Self::on_follower_fetch), but a follower that
-    /// [is blocked](Self::on_blocked_follower) is not proposed for the ISR, which it would have to
-    /// leave again at once.
+    /// Like [`on_follower_fetch`](Self::on_follower_fetch), but proposes the follower for the ISR
+    /// only if it `may_join`. One that [is blocked](Self::on_blocked_follower) would have to leave
+    /// again at once.
     pub(crate) fn on_fetch(
         &mut self,
         fetch: &FollowerFetch,
-        is_blocked: bool,
+        may_join: bool,
         checked_in: LeaderEpoch,
         read_log_end_offset: i64,
         log: LogOffsets,
@@ -212,7 +212,7 @@ impl LeaderState {
             .follower_mut(fetch.replica)
             .ok_or(FollowerFetchRefusal::NotAReplica(fetch.replica))?;
         let moved = progress.on_fetch(fetch, read_log_end_offset, moment.now_ms, registration)?;
-        let proposal = (!is_blocked)
+        let proposal = may_join
             .then(|| self.maybe_expand_isr(fetch.replica, log, moment))
             .flatten();
         let isr_changed = proposal.is_some();

@@ -34,6 +34,7 @@ pub mod removals;
 pub mod replica;
 pub mod replica_progress;
 pub mod replication_quota;
+pub(crate) mod room;
 pub(crate) mod throttle_queue;
 pub mod truncation;
 

@@ -216,6 +216,19 @@ impl Exposure {
         self.node(node, |node| node.offline_ms.insert((topic, index), now_ms));
     }
 
+    /// Forgets the offline logs that were last seen before `recent_ms`, unless the metadata `says_lost`.
+    pub(crate) fn forget_offline(
+        &self,
+        node: i32,
+        recent_ms: u64,
+        says_lost: impl Fn(TopicId, i32) -> bool,
+    ) {
+        self.node(node, |node| {
+            (node.offline_ms)
+                .retain(|(topic, index), ms| *ms >= recent_ms || says_lost(*topic, *index));
+        });
+    }
+
     /// When the replica was last seen [offline](Self::on_offline).
     pub(crate) fn offline_ms(&self, node: i32, topic: TopicId, index: i32) -> Option<u64> {
         self.node(node, |node| node.offline_ms.get(&(topic, index)).copied())

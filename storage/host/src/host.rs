@@ -8,7 +8,7 @@ use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::SystemTime;
 
 use uuid::Uuid;
@@ -254,12 +254,22 @@ pub trait Host: Send + Sync + 'static {
 /// The real operating system: the host with all default methods.
 struct System;
 
+/// Whether the process may use the blocks that are reserved for root. The root of a rootless container may not.
+static IS_ROOT: LazyLock<bool> = LazyLock::new(|| {
+    rustix::process::geteuid().is_root()
+        && std::fs::read_to_string("/proc/self/uid_map").map_or(true, |map| maps_root_to_root(&map))
+});
+
+fn maps_root_to_root(uid_map: &str) -> bool {
+    (uid_map.lines()).any(|line| line.split_whitespace().take(2).eq(["0", "0"]))
+}
+
 impl Host for System {
     fn writable_space(&self, path: &Path) -> io::Result<Space> {
         let space = rustix::fs::statvfs(path)?;
         let bytes = |blocks: u64| blocks.saturating_mul(space.f_frsize);
         let (total_bytes, mut usable_bytes) = (bytes(space.f_blocks), bytes(space.f_bavail));
-        if rustix::process::geteuid().is_root() {
+        if *IS_ROOT {
             // ext4 counts these as free, but keeps them from root too.
             let kept_bytes = (total_bytes / 50).min(16 << 20);
             usable_bytes = usable_bytes.max(bytes(space.f_bfree).saturating_sub(kept_bytes));
@@ -338,5 +348,16 @@ pub fn inherit<R>(work: impl FnOnce() -> R) -> impl FnOnce() -> R {
     move || {
         let _entered = host.map(enter);
         work()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_root_of_a_rootless_container_is_not_root() {
+        assert!(maps_root_to_root("         0          0 4294967295\n"));
+        assert!(!maps_root_to_root("0 1000 1\n1 100000 65536\n"));
     }
 }

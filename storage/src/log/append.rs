@@ -251,6 +251,28 @@ impl Log {
         })
     }
 
+    /// As whom the compaction of this log claims free space.
+    pub(crate) fn cleaner(&self) -> Appender {
+        if COORDINATOR_TOPICS.contains(&&*self.topic_partition.topic) {
+            Appender::Essential
+        } else {
+            Appender::Cleaner
+        }
+    }
+
+    /// How many more bytes of producers' records a follower may copy to this log's disk; `u64::MAX` if there is no
+    /// floor of free space. Does not touch the disk.
+    #[doc(hidden)]
+    pub fn space_for_followers(&self) -> u64 {
+        self.location.load().log_dir.left_for(Appender::Follower)
+    }
+
+    /// Whether this log's disk is at its floor of free space, or a write has found it full. Does not touch the disk.
+    #[doc(hidden)]
+    pub fn is_disk_full(&self) -> bool {
+        self.location.load().log_dir.is_full()
+    }
+
     /// Takes the log offline if an append failed because of a broken disk. Further appends could be lost, so another
     /// replica has to take over. A full disk is noted in its log directory.
     pub(super) fn on_append_error(&self, error: &AppendError) {
@@ -287,6 +309,7 @@ impl Log {
         }
         active.write_at_end(parts).inspect_err(|error| {
             tracing::error!(topic_partition = %self.topic_partition, %error, "append failed");
+            self.location().log_dir.note_failed_write(error);
             self.note_use();
             writer.tail_is_dirty = true;
             if let Err(error) = active.truncate_unpublished() {

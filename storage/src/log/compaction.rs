@@ -307,7 +307,7 @@ impl Pass<'_> {
         let mut output = Output::new(
             new,
             self.config.index_interval_bytes,
-            &location.log_dir,
+            (&location.log_dir, self.log.cleaner()),
             self.throttle,
         );
         for segment in group {

@@ -214,7 +214,7 @@ impl Log {
                 error
             }
         };
-        self.location().log_dir.note_error(&error);
+        self.location().log_dir.note_failed_write(&error);
         Err(error)
     }
 
@@ -226,7 +226,7 @@ impl Log {
     ) -> Result<(), StorageError> {
         answer.inspect_err(|error| {
             self.set_failed(error.clone());
-            self.location().log_dir.note_error(error);
+            self.location().log_dir.note_failed_write(error);
         })
     }
 

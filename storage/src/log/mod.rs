@@ -208,6 +208,8 @@ pub struct Log {
     owes_epochs: AtomicBool,
     /// Whether the file of [`gaps`] lists some that a truncation has removed. Changes under the rewriting lock.
     has_stale_gaps: AtomicBool,
+    /// Whether a read has found a file absent since the last check of the log's [`presence`].
+    misses_file: AtomicBool,
     /// Whether a power cut could bring back segments that were deleted from the start of the log.
     has_unsynced_deletion: AtomicBool,
     /// The known [`holes`], in order of their offsets.

@@ -478,6 +478,7 @@ impl OpenLog {
             has_mark: AtomicBool::new(mark.is_some()),
             owes_epochs: AtomicBool::new(false),
             has_stale_gaps: AtomicBool::new(false),
+            misses_file: AtomicBool::new(false),
             has_unsynced_deletion: AtomicBool::new(false),
             holes: RwLock::default(),
             replaced_stand_in: Mutex::default(),

@@ -5,17 +5,33 @@
 
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
+use std::sync::atomic::Ordering;
 
 use super::Log;
-use crate::errors::StorageError;
+use crate::errors::{ReadError, StorageError};
 use crate::segment::Segment;
 
 impl Log {
-    /// Takes the log offline if the file of its active segment is gone, or another has taken its place.
+    /// Has the next sweep check all segments if a read has failed because a file is absent.
+    pub(super) fn note_if_absent(&self, error: &ReadError) {
+        if matches!(error, ReadError::Storage(error) if error.is_absence()) {
+            self.misses_file.store(true, Ordering::Relaxed);
+            self.note_use();
+        }
+    }
+
+    /// Takes the log offline if the file of its active segment is gone, or another has taken its place. The same holds
+    /// for the other segments once a read has missed one.
     pub(crate) fn fail_if_gone(&self) {
+        let misses_file = self.misses_file.swap(false, Ordering::Relaxed);
         let check = || {
             self.check_open()?;
-            check_named(&*self.active_segment()?)
+            if misses_file {
+                let segments = self.segments.load_full();
+                (segments.as_slice().iter()).try_for_each(|segment| check_named(segment))
+            } else {
+                check_named(&*self.active_segment()?)
+            }
         };
         if check().is_ok() {
             return;
@@ -59,5 +75,5 @@ fn check_named(segment: &Segment) -> Result<(), StorageError> {
         }
         Ok(())
     };
-    check().map_err(|error| StorageError::io("find the active segment", &path, error))
+    check().map_err(|error| StorageError::io("find the segment", &path, error))
 }

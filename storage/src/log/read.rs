@@ -95,6 +95,7 @@ impl Log {
             // If the list has changed, a truncation or deletion may have invalidated what was found, so read again.
             if Arc::ptr_eq(&segments, &self.segments.load()) {
                 return read.inspect_err(|error| {
+                    self.note_if_absent(error);
                     if matches!(error, ReadError::Storage(StorageError::Io { .. })) {
                         self.fail_if_unreadable();
                     }
@@ -218,7 +219,7 @@ impl Log {
         };
         match try_read() {
             Err(ReadError::Storage(error)) if error.is_retired() => Ok(None),
-            read => read,
+            read => read.inspect_err(|error| self.note_if_absent(error)),
         }
     }
 

@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize};
 
 use highwater_host::{aside, fs};
 use highwater_types::Room;
@@ -26,7 +26,8 @@ pub(super) struct Space {
     state: Mutex<FreeSpace>,
     stopped: AtomicUsize,
     allowance: AtomicI64,
-    /// Preallocation has failed since the last look. Smaller writes may well succeed.
+    left_for_followers: AtomicU64,
+    /// Something other than a write of records has lacked space since the last look. Those may well succeed.
     is_short: AtomicBool,
 }
 
@@ -36,6 +37,7 @@ impl Space {
             state: Mutex::new(FreeSpace::new()),
             stopped: AtomicUsize::new(0),
             allowance: AtomicI64::new(0),
+            left_for_followers: AtomicU64::new(u64::MAX),
             is_short: AtomicBool::new(false),
         }
     }
@@ -95,10 +97,18 @@ impl LogDir {
         self.space.allowance.store(0, Relaxed);
     }
 
-    /// Marks the directory as full if `error`, of a real write, says that the disk is.
+    /// Stops producers if `error`, of writing or flushing records, says that the disk is full.
+    pub(crate) fn note_failed_write(&self, error: &StorageError) {
+        if error.is_storage_full() {
+            self.update_space(FreeSpace::on_write_failed);
+        }
+    }
+
+    /// Notes a [shortage](Self::note_shortage) if `error` says that the disk is full. That stops no producer, since the
+    /// disk may lack only inodes, of which an append needs none.
     pub(crate) fn note_error(&self, error: &StorageError) {
         if error.is_storage_full() && !is_refusal(error) {
-            self.update_space(FreeSpace::on_write_failed);
+            self.note_shortage();
         }
     }
 
@@ -118,11 +128,20 @@ impl LogDir {
         self.space.state.lock().room()
     }
 
-    /// The periodic look at a directory of a broker with so many `logs`. If it is full, this removes all files that wait
-    /// for that. Then it measures, and makes the trial write that is due.
+    /// The free bytes above the mark of `appender`, by the last measurement; `u64::MAX` if there is no floor.
+    pub(crate) fn left_for(&self, appender: Appender) -> u64 {
+        match appender {
+            // Each append of a leader asks for this.
+            Appender::Follower => self.space.left_for_followers.load(Relaxed),
+            _ => self.space.state.lock().left_for(appender),
+        }
+    }
+
+    /// The periodic look at a directory of a broker with so many `logs`. If it is full or nearly so, this removes all files
+    /// that wait for that. Then it measures, and makes the trial write that is due.
     pub(crate) fn look_at_space(&self, logs: usize) {
         self.space.state.lock().set_logs(logs);
-        if self.is_full() {
+        if self.is_full() || self.room() == Room::Low {
             self.unlink_deleted(i64::MAX);
         }
         self.space.is_short.store(false, Relaxed);
@@ -164,6 +183,8 @@ impl LogDir {
             let before = space.refusal();
             change(&mut space);
             self.space.stopped.store(space.stopped(), Relaxed);
+            let left = space.left_for(Appender::Follower);
+            self.space.left_for_followers.store(left, Relaxed);
             (before, space.refusal())
         };
         let log_dir = self.path.display();
@@ -191,7 +212,7 @@ impl LogDir {
 }
 
 /// Whether `error` comes from [`LogDir::claim`], and not from the disk.
-fn is_refusal(error: &StorageError) -> bool {
+pub(crate) fn is_refusal(error: &StorageError) -> bool {
     matches!(error, StorageError::Io { source, .. }
         if source.get_ref().is_some_and(|cause| cause.is::<NoSpace>()))
 }

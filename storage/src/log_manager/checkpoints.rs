@@ -23,6 +23,7 @@ impl LogManager {
     /// # Errors
     /// When one cannot be written; the others have been tried.
     pub fn write_checkpoints(&self) -> Result<(), StorageError> {
+        self.look_for_lost_dirs();
         let due = |name| self.in_use.remove_if_idle(name, || self.find(name));
         self.write_checkpoints_of(&Vec::from_iter(self.in_use.names().iter().filter_map(due)))
     }
@@ -32,7 +33,7 @@ impl LogManager {
     pub(super) fn write_checkpoints_of(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
         logs.iter().for_each(|log| log.save_last_deleted_epoch());
         let mut result = Ok(());
-        for log_dir in &self.dirs {
+        for log_dir in self.dirs.iter().filter(|dir| dir.check_not_gone().is_ok()) {
             for (checkpoint, offset_of) in [
                 (&log_dir.recovery_points, RECOVERY_POINT),
                 (&log_dir.high_watermarks, HIGH_WATERMARK),

@@ -9,7 +9,11 @@ use parking_lot::{Condvar, Mutex};
 
 use super::LogManager;
 use crate::log::{CompactionError, DirtyRange, Log};
+use crate::log_dir::is_refusal;
 use crate::types::TopicPartition;
+
+/// How long a log whose compaction did not fit waits, unless there is more space.
+const SPACE_WAIT_MS: i64 = 300_000;
 
 /// The passes of compaction that are under way.
 #[derive(Debug, Default)]
@@ -17,6 +21,25 @@ pub(super) struct Passes {
     running: Mutex<Running>,
     ended: Condvar,
     queue: Mutex<Queue>,
+    postponed: Mutex<BTreeMap<TopicPartition, Postponed>>,
+}
+
+/// A pass that has met the floor of free space. Each further one would stop producers for a moment, and fail too.
+#[derive(Debug, Clone, Copy)]
+struct Postponed {
+    /// The space that it had.
+    bytes: u64,
+    until_ms: i64,
+}
+
+impl Postponed {
+    fn is_over(self, bytes: u64, now_ms: i64) -> bool {
+        now_ms >= self.until_ms || bytes > self.bytes.saturating_add(self.bytes / 8)
+    }
+}
+
+fn space_for_compaction(log: &Log) -> u64 {
+    log.location().log_dir.left_for(log.cleaner())
 }
 
 /// The logs that wait for a pass. They are compacted in the order in which they became due, and among those that became
@@ -217,11 +240,15 @@ impl LogManager {
     }
 
     /// The part of `log` that is due for compaction. `None` if nothing is, the log is being moved, or its compaction
-    /// has failed for good.
+    /// waits for space or has failed for good.
     fn due_range(&self, log: &Log, now_ms: i64) -> Option<DirtyRange> {
         let topic_partition = log.topic_partition();
         // A move would have to copy the compacted segments again.
         if self.is_moving(topic_partition) || self.uncleanable.lock().contains(topic_partition) {
+            return None;
+        }
+        let postponed = self.passes.postponed.lock().get(topic_partition).copied();
+        if postponed.is_some_and(|pass| !pass.is_over(space_for_compaction(log), now_ms)) {
             return None;
         }
         log.dirty_range(now_ms).unwrap_or_else(|error| {
@@ -243,7 +270,7 @@ impl LogManager {
         let Some((dirty, pass)) = begun else {
             return false;
         };
-        let log = pass.log;
+        let (log, bytes) = (pass.log, space_for_compaction(pass.log));
         match log.compact(&dirty, pass.map_bytes, &self.cleaner_throttle, now_ms) {
             Ok(()) => true,
             Err(CompactionError::Stopped) => false,
@@ -259,6 +286,12 @@ impl LogManager {
             }
             Err(error) => {
                 tracing::warn!(topic_partition = %log.topic_partition(), %error, "compaction failed, trying again later");
+                if matches!(&error, CompactionError::Storage(error) if is_refusal(error)) {
+                    let until_ms = now_ms.saturating_add(SPACE_WAIT_MS);
+                    let mut postponed = self.passes.postponed.lock();
+                    postponed.retain(|_, pass| now_ms < pass.until_ms);
+                    postponed.insert(log.topic_partition().clone(), Postponed { bytes, until_ms });
+                }
                 false
             }
         }

@@ -49,7 +49,7 @@ pub fn check_link(path: &Path) -> Result<(), StorageError> {
 }
 
 /// Renames a partition's directory to a unique `-delete` or `-stray` name, as `removal` says. A deleted one is removed
-/// after `delay_ms`, or at once and in place if the disk is too full for the rename.
+/// after `delay_ms`, or at once and in place if the disk is too full for the rename or has none.
 pub(super) fn rename_away(
     log_dir: &LogDir,
     dir: &Path,
@@ -65,10 +65,12 @@ pub(super) fn rename_away(
     drop(call);
     if let Err(error) = renamed {
         log_dir.note_error(&error);
-        if removal == Removal::Stray || !error.is_storage_full() {
+        // overlayfs cannot rename a directory that an image has brought.
+        let never_works = matches!(&error, StorageError::Io { source, .. } if source.kind() == io::ErrorKind::CrossesDevices);
+        if removal == Removal::Stray || !(error.is_storage_full() || never_works) {
             return Err(error);
         }
-        tracing::warn!(%topic_partition, %error, "the disk is full, removing the deleted log's files in place");
+        tracing::warn!(%topic_partition, %error, "removing the deleted log's files in place");
         return remove_in_place(dir)
             .map(|()| log_dir.note_change())
             .map_err(|error| StorageError::io("remove", dir, error));

@@ -97,7 +97,7 @@ impl LogManager {
         self.lower_high_watermark_checkpoints(&logs);
         self.write_missing_recovery_points();
         self.write_missing_log_starts();
-        self.take_first_look();
+        self.look_for_lost_dirs();
         second
     }
 

@@ -46,7 +46,7 @@ mod upkeep;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
@@ -87,6 +87,8 @@ pub struct LogManager {
     unusable: Vec<UnusableLogDir>,
     /// By the paths of `dirs`.
     presence: Mutex<BTreeMap<PathBuf, Presence>>,
+    /// Whether a check has seen the log of a controller.
+    has_quorum_log: AtomicBool,
     logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
     in_use: Arc<LogsInUse>,
     offline: Mutex<BTreeMap<TopicPartition, StorageError>>,
@@ -166,6 +168,7 @@ impl LogManager {
             dirs,
             unusable: Vec::new(),
             presence: Mutex::default(),
+            has_quorum_log: AtomicBool::new(false),
             logs: RwLock::default(),
             in_use: Arc::default(),
             offline: Mutex::default(),
@@ -397,7 +400,7 @@ impl LogManager {
         config: LogConfig,
         now_ms: i64,
     ) -> Result<Log, StorageError> {
-        self.check_not_gone(log_dir)?;
+        log_dir.check_not_gone()?;
         let _call = log_dir.calls.begin();
         let dir = log_dir.path().join(topic_partition.to_string());
         // The new log must not inherit the checkpointed offsets of a deleted one with the same name.

@@ -31,6 +31,7 @@ use super::folders::{MoveFolder, is_present, rename_away};
 use super::names::{Removal, future_dir_name};
 use super::types::{FutureReplica, MoveError, MoveStep};
 use crate::errors::StorageError;
+use crate::free_space::Appender;
 use crate::log::{FutureLog, Log, Throttle};
 use crate::log_dir::LogDir;
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
@@ -188,7 +189,7 @@ impl LogManager {
         name: &str,
     ) -> Result<(), StorageError> {
         let topic_partition = log.topic_partition().clone();
-        self.check_not_gone(target)?;
+        target.check_not_gone()?;
         let final_dir = target.path().join(topic_partition.to_string());
         if is_present(&final_dir) {
             return Err(StorageError::io(
@@ -291,6 +292,8 @@ impl LogManager {
         } = &mut *running.work.lock();
         let missing = |copy: &FutureLog| log.size_in_bytes().saturating_sub(copy.size_in_bytes());
         let this_lap = lap.get_or_insert_with(|| Lap::of(missing(future)));
+        let bytes = missing(future).min(max_bytes) as usize;
+        folder.log_dir.claim(Appender::Producer, bytes)?;
         let copied = log.copy_to(future, max_bytes)?;
         if !this_lap.goes_on(copied, missing(future)) {
             *lap = None;

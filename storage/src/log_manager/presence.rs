@@ -7,8 +7,9 @@ use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use super::LogManager;
+use super::{LogManager, QUORUM_LOG};
 use crate::checkpoint::META_PROPERTIES;
 use crate::errors::StorageError;
 use crate::log::Log;
@@ -23,8 +24,6 @@ pub(super) struct Presence {
     was_formatted: bool,
     /// Whether it has lost that file.
     is_stripped: bool,
-    /// Why it counts as gone, which it then does until a restart.
-    loss: Option<StorageError>,
 }
 
 /// A directory's inode, and the two numbers of which one, depending on the file system, follows its count of folders.
@@ -75,25 +74,22 @@ impl LogManager {
         }
         let is_emptied = is_stripped && online().is_empty();
         let last_look = look.as_ref().ok().copied().or(before.last_look);
-        let loss = before.loss.or_else(|| {
-            let loss = match look {
-                Err(error) if is_absent => error,
-                Err(error) => {
-                    tracing::warn!(%error, "cannot check that the log directory is still there");
-                    return None;
-                }
-                Ok(_) if is_emptied => StorageError::io("find the files of the log directory", path, ErrorKind::NotFound),
-                Ok(_) => return None,
-            };
-            tracing::error!(error = %loss, "a log directory is gone, and is not used until a restart");
-            Some(loss)
-        });
+        match look {
+            Err(error) if is_absent => log_dir.set_gone(error),
+            Err(error) => {
+                tracing::warn!(%error, "cannot check that the log directory is still there")
+            }
+            Ok(_) if is_emptied => {
+                let action = "find the files of the log directory";
+                log_dir.set_gone(StorageError::io(action, path, ErrorKind::NotFound));
+            }
+            Ok(_) => {}
+        }
         let was_formatted = before.was_formatted || is_formatted == Some(true);
         let now = Presence {
             last_look,
             was_formatted,
             is_stripped,
-            loss,
         };
         self.presence.lock().insert(path.to_owned(), now);
     }
@@ -106,16 +102,11 @@ impl LogManager {
             .unwrap_or_default()
     }
 
-    /// Fails if a sweep has found `log_dir` gone. Whatever has its name now is not locked, and no start would use it.
-    pub(super) fn check_not_gone(&self, log_dir: &LogDir) -> Result<(), StorageError> {
-        self.presence_of(log_dir).loss.map_or(Ok(()), Err)
-    }
-
-    /// Notes the state of the log directories for the first sweep to compare with.
-    pub(super) fn take_first_look(&self) {
-        self.dirs
-            .iter()
-            .for_each(|dir| self.look_for_losses(dir, &[]));
+    /// Checks that the log directories are still there. The first call notes their state, for later ones to compare with.
+    pub(super) fn look_for_lost_dirs(&self) {
+        for log_dir in &self.dirs {
+            self.look_for_losses(log_dir, &[]);
+        }
     }
 
     /// Checks that the node still has what it cannot run without. Looks at the metadata log, since a node without the
@@ -130,8 +121,20 @@ impl LogManager {
             if let Some(error) = log.failure().filter(|error| error.is_absence()) {
                 return Err(error.clone());
             }
+            // A controller keeps this file open, and replaces it only by a rename.
+            let path = log.dir().join(QUORUM_LOG);
+            match path.try_exists() {
+                Ok(true) => self.has_quorum_log.store(true, Ordering::Relaxed),
+                Ok(false) if self.has_quorum_log.load(Ordering::Relaxed) => {
+                    return Err(StorageError::io("find", path, ErrorKind::NotFound));
+                }
+                Ok(false) => {}
+                Err(error) => {
+                    tracing::warn!(%error, "cannot check that the controller's log is still there")
+                }
+            }
         }
-        let checks = self.data_dirs().iter().map(|dir| self.check_not_gone(dir));
+        let checks = self.data_dirs().iter().map(|dir| dir.check_not_gone());
         checks.reduce(Result::or).unwrap_or(Ok(()))
     }
 }

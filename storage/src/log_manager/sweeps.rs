@@ -61,6 +61,9 @@ impl LogManager {
         let mut logs = self.logs_in_use();
         logs.retain(|log| log.lies_in(log_dir));
         self.look_for_losses(log_dir, &logs);
+        if log_dir.check_not_gone().is_err() {
+            return;
+        }
         self.release_space_if_short(log_dir);
         if let Err(error) = log_dir.sync_if_changed() {
             tracing::error!(log_dir = %log_dir.path().display(), error = %error.into_source(), "flush failed");
@@ -82,7 +85,6 @@ impl LogManager {
     /// `.truncated` files, in which followers keep truncated batches, that are too old or too many. Tries again to
     /// delete or set aside the logs for which that has failed.
     pub fn delete_renamed(&self, now_ms: i64) {
-        self.look_at_space();
         self.retry_removals();
         let mut with_files = self.logs_in_use();
         with_files.retain(|log| log.has_truncated_files());
@@ -95,6 +97,7 @@ impl LogManager {
             logs.retain(|log| log.lies_in(log_dir));
             limit_truncated_files(log_dir, &logs, now_ms);
         }
+        self.look_at_space();
     }
 
     /// Shuts down cleanly: flushes and closes all logs, writes snapshots and checkpoints, and last the clean-shutdown
@@ -104,6 +107,7 @@ impl LogManager {
     /// # Errors
     /// The first failure; the rest has been done.
     pub fn close(&self, broker_epoch: i64) -> Result<(), StorageError> {
+        self.look_for_lost_dirs();
         self.retry_removals();
         let (failed_dirs, errors): (Vec<_>, Vec<_>) = close_all(&self.logs()).into_iter().unzip();
         let mut first_error = errors.into_iter().next();
@@ -114,6 +118,10 @@ impl LogManager {
         let is_any_offline = !self.offline_partitions().is_empty();
         for log_dir in &self.dirs {
             let path = log_dir.path();
+            if let Err(error) = log_dir.check_not_gone() {
+                first_error.get_or_insert(error);
+                continue;
+            }
             // An offline log was not flushed, so it must be recovered when it comes back.
             if is_any_offline || failed_dirs.iter().any(|failed| failed == path) {
                 continue;

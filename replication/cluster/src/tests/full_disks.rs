@@ -14,7 +14,7 @@ fn reported(image: &ClusterImage, rooms: &[Room]) -> BrokerLiveness {
     let mut liveness = BrokerLiveness::new(LivenessConfig::new(9000), image, 0);
     for (id, room) in (1..).zip(rooms) {
         let sent = Shortages::from_iter([(directory(id), *room)]).encode();
-        let shortages = Shortages::decode(&sent.unwrap_or_default()).expect("as encoded");
+        let shortages = Shortages::decode(&sent).expect("as encoded");
         let broker = image.broker(BrokerId(id)).expect("registered");
         liveness.on_shortages(broker.id, broker.epoch, shortages, 0);
     }
@@ -53,6 +53,16 @@ fn a_full_leader_is_replaced_only_by_a_replica_that_is_known_to_have_room() {
 fn the_other_brokers_get_time_to_report_that_they_are_full_too() {
     let image = after_pass(&three_replicas(), &[Full, Ample, Ample], 1000);
     assert_eq!(partition(&image).leader, Some(BrokerId(1)));
+}
+
+#[test]
+fn a_full_leader_gets_time_to_report_that_it_has_room_again_too() {
+    let image = three_replicas();
+    let mut liveness = reported(&image, &[Full, Full, Full]);
+    let broker = image.broker(BrokerId(2)).expect("registered");
+    liveness.on_shortages(broker.id, broker.epoch, Shortages::default(), LATER_MS);
+    let moved = |now_ms| replace_full_leaders(&image, &RULES, &liveness, 10, now_ms).len();
+    assert_eq!([moved(LATER_MS + 1000), moved(2 * LATER_MS)], [0, 1]);
 }
 
 #[test]

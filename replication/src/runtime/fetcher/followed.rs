@@ -34,7 +34,7 @@ pub(super) struct Followed {
     /// settings, and when it is removed.
     pub(super) woken: Arc<Notify>,
     /// The last append has failed for lack of space, descriptors or memory. Until one succeeds, the
-    /// fetches [tell the leader so](crate::state::follower::BLOCKED_TAG).
+    /// fetches [tell the leader so](crate::state::follower::ROOM_TAG).
     pub(super) is_blocked: AtomicBool,
 }
 

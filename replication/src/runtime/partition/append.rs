@@ -103,11 +103,14 @@ impl Partition {
         // Before the role lock is taken, since it may wait for the disk.
         self.log.look_up_producer_of(records, now_ms)?;
         let append = |epoch| {
+            if origin == AppendOrigin::Client {
+                self.check_room_on_followers()?;
+            }
             let info = (self.log).append_transactional(records, epoch, origin, check, now_ms)?;
             Ok([info])
         };
         let ([info], progress) = self.append_with(leader_epoch, acks, records.len(), append)?;
-        self.traffic.on_appended(std::slice::from_ref(&info));
+        self.count_appended(std::slice::from_ref(&info));
         let status = || self.commit_status(progress.led_since, info.last_offset + 1);
         if acks != Acks::All || info.is_flush_due && matches!(status(), Ok(CommitStatus::Committed))
         {
@@ -141,10 +144,12 @@ impl Partition {
         let all = batches.as_deref().unwrap_or_default();
         let bytes = all.iter().map(ValidatedBatch::size_in_bytes).sum();
         let (infos, progress) = self.append_with(None, acks, bytes, |epoch| {
+            let batches = batches?;
+            self.check_room_on_followers()?;
             self.log
-                .append_validated(batches?, epoch, AppendOrigin::Client, check, now_ms)
+                .append_validated(batches, epoch, AppendOrigin::Client, check, now_ms)
         })?;
-        self.traffic.on_appended(&infos);
+        self.count_appended(&infos);
         for info in infos {
             on_appended(self.appended(info, acks, progress));
         }
@@ -164,6 +169,7 @@ impl Partition {
         now_ms: i64,
     ) -> Result<Option<Appended>, PartitionError> {
         let append = |epoch| {
+            self.check_room_on_followers()?;
             let (log, batches) = (&self.log, std::slice::from_ref(batch));
             let is_admitted =
                 self.turns
@@ -176,7 +182,7 @@ impl Partition {
         };
         let (epoch, bytes) = (Some(condition.leader_epoch), batch.size_in_bytes());
         let (infos, progress) = self.append_with(epoch, Acks::All, bytes, append)?;
-        self.traffic.on_appended(&infos);
+        self.count_appended(&infos);
         Ok(infos
             .into_iter()
             .next()
@@ -323,6 +329,13 @@ impl Partition {
             self.flush_soon();
         }
         Ok((appended, progress))
+    }
+
+    fn count_appended(&self, infos: &[AppendInfo]) {
+        self.traffic.on_appended(infos);
+        if self.leads_followers() {
+            self.update_backlog(infos.iter().map(|info| info.size_bytes).sum());
+        }
     }
 
     /// Builds the result of an append, with what its producer still has to wait for: the commit,

@@ -46,7 +46,7 @@ impl Partition {
     }
 
     /// Like [`read_for_follower`](Self::read_for_follower), for a follower that may have said that it
-    /// [cannot append](crate::state::follower::BLOCKED_TAG). If that one is behind, it leaves the ISR
+    /// [cannot append](crate::state::follower::ROOM_TAG). If that one is behind, it leaves the ISR
     /// at once.
     ///
     /// # Errors
@@ -90,9 +90,11 @@ impl Partition {
             self.check_same_leadership(checked_in, request.current_leader_epoch)?;
         } else {
             let fetch = &follower.fetch;
-            self.on_follower_fetch(fetch, is_blocked, checked_in, log_end_offset, request)?;
+            let may_join = !is_blocked && !self.is_short_of_room(&view, replica);
+            self.on_follower_fetch(fetch, may_join, checked_in, log_end_offset, request)?;
         }
         if is_blocked {
+            self.context.follower_disks.on_blocked(replica);
             self.lead(|leader, partition| {
                 let offsets = partition.offsets();
                 (partition.context)
@@ -159,7 +161,7 @@ impl Partition {
     fn on_follower_fetch(
         self: &Arc<Self>,
         fetch: &FollowerFetch,
-        is_blocked: bool,
+        may_join: bool,
         checked_in: LeaderEpoch,
         read_log_end_offset: i64,
         request: PartitionReadRequest,
@@ -171,7 +173,7 @@ impl Partition {
             let effects = self.context.at_this_moment(|moment| {
                 leader.on_fetch(
                     fetch,
-                    is_blocked,
+                    may_join,
                     checked_in,
                     read_log_end_offset,
                     offsets,

@@ -29,6 +29,7 @@ mod log_start;
 mod preferred_replica;
 pub(super) mod removals;
 pub(super) mod role;
+mod room;
 pub(super) mod view;
 
 pub use append::Appended;

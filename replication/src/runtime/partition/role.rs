@@ -24,6 +24,7 @@ use crate::state::leader::LeaderEffects;
 use crate::state::leadership::{Leadership, LogOffsets};
 use crate::state::removals::RemovalWait;
 use crate::state::replica::{ReplicaRole, ReplicaState, RoleChange};
+use crate::state::room::Backlog;
 use crate::state::truncation::FollowerLog;
 
 /// One partition that this broker hosts.
@@ -54,6 +55,8 @@ pub struct Partition {
     pub(super) turns: Mutex<Turns>,
     /// Locked only under the role lock.
     pub(super) removal_wait: Mutex<RemovalWait>,
+    /// What the followers have yet to copy. It is part of the broker's sum until this replica stops leading.
+    pub(super) backlog: Mutex<Backlog>,
     /// Whether the topic's `leader.` and `follower.replication.throttled.replicas` name this
     /// replica.
     pub(super) is_leader_throttled: AtomicBool,
@@ -142,6 +145,7 @@ impl Partition {
             role_waiters: tokio::sync::Mutex::default(),
             turns: Mutex::default(),
             removal_wait: Mutex::default(),
+            backlog: Mutex::default(),
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
             is_observer: AtomicBool::new(false),
@@ -429,6 +433,7 @@ impl Partition {
                 "a leader's high watermark goes back"
             );
             self.log.set_high_watermark(high_watermark);
+            self.update_backlog(0);
         }
         DeferredEffects {
             high_watermark,
@@ -457,6 +462,7 @@ impl Partition {
         };
         self.count_isr_change(&self.view.load(), &next);
         self.view.store(Arc::new(next));
+        self.update_backlog(0);
     }
 
     /// Counts an ISR expansion or shrink between two views of the same leader epoch in the metrics.

@@ -15,6 +15,7 @@ use std::sync::{Arc, Weak};
 
 use highwater_host::task;
 use highwater_storage::{StorageError, TopicId, TopicPartition};
+use highwater_types::Room;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
@@ -237,20 +238,18 @@ impl ReplicaManager {
     /// has a change reported to the controller. To be called about once a second. Blocks.
     pub fn look_for_space(&self) {
         self.logs.look_at_space();
-        let ids = self.directory_ids.get();
-        let rooms = self.logs.rooms();
-        let now: Shortages = rooms
-            .filter_map(|(path, room)| Some((*ids?.get(path)?, room)))
-            .collect();
-        if std::mem::replace(&mut *self.shortages.lock(), now.clone()) != now {
+        let now = self.shortages();
+        if std::mem::replace(&mut *self.last_shortages.lock(), now.clone()) != now {
             self.leaderless.due.notify_one();
         }
     }
 
-    /// The log directories that were short of space at the last look, for the next heartbeat.
+    /// The log directories that are short of space, for heartbeats and fetches. Does not touch the disk.
     #[doc(hidden)]
     pub fn shortages(&self) -> Shortages {
-        self.shortages.lock().clone()
+        let ids = self.directory_ids.get();
+        let short = self.logs.rooms().filter(|(_, room)| *room != Room::Ample);
+        (short.filter_map(|(path, room)| Some((*ids?.get(path)?, room)))).collect()
     }
 
     /// One tick of the disk watchdog, which the caller runs at a fixed interval. A log directory

@@ -96,8 +96,8 @@ pub struct ReplicaManager {
     move_started: Notify,
     failed: FailedLogs,
     leaderless: Leaderless,
-    /// What the heartbeats say about the room of the log directories.
-    shortages: Mutex<Shortages>,
+    /// The log directories that were short of space at the last look.
+    last_shortages: Mutex<Shortages>,
 }
 
 impl ReplicaManager {
@@ -123,7 +123,7 @@ impl ReplicaManager {
             move_started: Notify::new(),
             failed: FailedLogs::default(),
             leaderless: Leaderless::default(),
-            shortages: Mutex::default(),
+            last_shortages: Mutex::default(),
         }
     }
 

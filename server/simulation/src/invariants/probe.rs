@@ -17,6 +17,7 @@ use simulation_machine::disk::Disk;
 use simulation_machine::now_ms;
 use tokio::sync::Notify;
 
+use super::absence::recent_ms;
 use super::cluster::Cluster;
 use super::judges::derived;
 use super::sample::{NodeSample, PartitionId};
@@ -156,6 +157,13 @@ impl Probe {
         if node.offline_replicas > 0 {
             self.report_offline(&applying, &partitions);
         }
+        let id = self.reporter.id;
+        (self.exposure).forget_offline(id, recent_ms(), |topic, index| {
+            let state = applying
+                .topic_by_id(topic)
+                .and_then(|topic| topic.partition(index));
+            state.is_some_and(|state| !applying.has_online_directory(BrokerId(id), state))
+        });
         // The metadata first: replicas are judged by metadata that is no older than what they have acted on.
         self.reporter.report(|cluster, id| {
             cluster.on_image(id, if is_settled { &published } else { &applying })?;

@@ -17,6 +17,7 @@ const WRITE_BUFFER_BYTES: usize = 1 << 20;
 pub(super) struct Output<'a> {
     segment: &'a Segment,
     log_dir: &'a LogDir,
+    appender: Appender,
     buffer: Vec<u8>,
     index_builder: IndexBuilder,
     index_interval_bytes: u32,
@@ -29,7 +30,7 @@ impl<'a> Output<'a> {
     pub(super) fn new(
         segment: &'a Segment,
         index_interval_bytes: u32,
-        log_dir: &'a LogDir,
+        (log_dir, appender): (&'a LogDir, Appender),
         throttle: &'a Throttle,
     ) -> Self {
         Self {
@@ -38,6 +39,7 @@ impl<'a> Output<'a> {
             index_builder: IndexBuilder::new(),
             index_interval_bytes,
             log_dir,
+            appender,
             throttle,
         }
     }
@@ -65,7 +67,7 @@ impl<'a> Output<'a> {
 
     /// Writes the buffered batches to the segment's file, and charges them to the throttle.
     fn write(&mut self) -> Result<(), CompactionError> {
-        self.log_dir.claim(Appender::Essential, self.buffer.len())?;
+        self.log_dir.claim(self.appender, self.buffer.len())?;
         self.segment
             .write_at_end(&mut [IoSlice::new(&self.buffer)])?;
         self.segment

@@ -19,6 +19,8 @@ struct Disk {
     measurements: AtomicU64,
     /// Writes fail with EDQUOT, whatever is free.
     is_over_quota: AtomicBool,
+    has_no_inodes: AtomicBool,
+    opened: AtomicU64,
 }
 
 impl Disk {
@@ -37,6 +39,14 @@ impl Host for Disk {
             total_bytes: 1 << 40,
             usable_bytes: self.free_bytes.load(Relaxed),
         })
+    }
+
+    fn open(&self, path: &Path, options: &std::fs::OpenOptions) -> io::Result<File> {
+        if self.has_no_inodes.load(Relaxed) && !path.exists() {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        self.opened.fetch_add(1, Relaxed);
+        options.open(path)
     }
 
     fn write_all(&self, mut file: &File, bytes: &[u8]) -> io::Result<()> {
@@ -184,4 +194,58 @@ fn preallocation_leaves_the_floor_alone() {
     let log = broker.log("orders", config);
     assert_eq!(log.active_segment().expect("open").reserved_bytes(), 0);
     assert!(takes(&log, AppendOrigin::Client));
+}
+
+#[test]
+fn a_lack_of_inodes_stops_no_producer() {
+    let broker = Broker::new();
+    let log = broker.log("orders", LogConfig::default());
+    assert!(takes(&log, AppendOrigin::Client));
+    broker.disk.has_no_inodes.store(true, Relaxed);
+    broker.logs.write_checkpoints().expect_err("no new file");
+    assert!(takes(&log, AppendOrigin::Client));
+}
+
+#[test]
+fn compaction_that_does_not_fit_waits_for_more_space() {
+    let broker = Broker::new();
+    let mut config = LogConfig::default();
+    config.cleanup_policy.compact = true;
+    let log = broker.log("table", config);
+    for _ in 0..2 {
+        let mut batch = RecordBatchBuilder::new();
+        batch.append(NOW_MS, Some(b"key"), Some(b"value"));
+        let batch = batch.build().expect("small");
+        (log.append_as_leader(&batch, LeaderEpoch(0), AppendOrigin::Client, NOW_MS))
+            .expect("appended");
+    }
+    log.set_high_watermark(2);
+    log.roll_now(NOW_MS).expect("rolled");
+    broker.set_free(20 * MIB);
+    assert!(!broker.logs.run_cleaner(NOW_MS), "it does not fit");
+    broker.disk.opened.store(0, Relaxed);
+    assert!(!broker.logs.run_cleaner(NOW_MS));
+    assert_eq!(broker.disk.opened.load(Relaxed), 0, "it is not tried");
+    broker.set_free(30 * MIB);
+    assert!(broker.logs.run_cleaner(NOW_MS));
+}
+
+#[test]
+fn a_replica_is_not_moved_below_the_floor() {
+    let broker = Broker::new();
+    let [from, to] = ["a", "b"].map(|name| broker.root.path().join(name));
+    let settings = LogManagerSettings {
+        log_dirs: vec![from.clone(), to.clone()],
+        ..LogManagerSettings::default()
+    };
+    let logs = LogManager::open(settings).expect("opened");
+    logs.set_min_free_bytes(-1);
+    let name = TopicPartition::new("orders", 0);
+    let log = logs.get_or_create(&name, Some(TopicId::random()), LogConfig::default(), NOW_MS);
+    let log = log.expect("created");
+    assert!(takes(&log, AppendOrigin::Client));
+    broker.disk.free_bytes.store(60 * MIB, Relaxed);
+    logs.move_log(&name, &to).expect("begun");
+    while logs.run_move() != crate::log_manager::MoveStep::Idle {}
+    assert_eq!(log.log_dir(), from);
 }

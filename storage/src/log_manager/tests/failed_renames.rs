@@ -230,3 +230,11 @@ fn an_index_beyond_the_quota_does_not_stop_a_flush() {
     let _full = highwater_host::enter(Arc::new(AtQuota));
     log.flush().expect("flushed");
 }
+
+#[test]
+fn a_deleted_log_that_overlayfs_cannot_rename_is_removed_in_place() {
+    let (dir, logs) = with_log(Some(TopicId::random()));
+    let _refusing = refuse(Errno::XDEV, usize::MAX);
+    logs.delete(&tp("t", 0), NOW_MS).expect("deleted");
+    assert_eq!(names(dir.path(), "t-0"), Vec::<String>::new());
+}

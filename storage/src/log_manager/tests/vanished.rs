@@ -171,3 +171,46 @@ fn a_node_needs_its_metadata_log_and_one_log_directory() {
         assert_eq!(logs.check_needed_dirs().is_ok(), can_go_on, "{lost:?}");
     }
 }
+
+#[test]
+fn nothing_is_written_to_an_emptied_log_directory() {
+    let [dir, other] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
+    std::fs::write(dir.path().join("meta.properties"), "").expect("written");
+    let logs = open(&[dir.path(), other.path()]);
+    (0..2).for_each(|index| append(&create(&logs, &tp("t", index))));
+    logs.run_flush(NOW_MS);
+    empty(dir.path());
+    logs.write_checkpoints().expect("the others are written");
+    logs.delete(&tp("t", 0), NOW_MS).expect("deleted");
+    logs.close(1).expect_err("a directory is gone");
+    assert_eq!(std::fs::read_dir(dir.path()).expect("listed").count(), 0);
+}
+
+#[test]
+fn a_closed_segment_fails_its_log_only_once_a_read_misses_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let logs = open(&[dir.path()]);
+    let log = create(&logs, &tp("t", 0));
+    append(&log);
+    log.roll_now(NOW_MS).expect("rolled");
+    sweep_until_idle(&logs, &log);
+    std::fs::remove_file(log.dir().join(SEGMENT)).expect("removed");
+    append(&log);
+    logs.run_flush(NOW_MS);
+    assert!(log.failure().is_none());
+    log.read(0, 1000, i64::MAX, true).expect_err("it is gone");
+    logs.run_flush(NOW_MS);
+    assert!(log.failure().is_some());
+}
+
+#[test]
+fn a_controller_needs_its_own_log() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let logs = open(&[dir.path()]);
+    let path = (create(&logs, &tp(CLUSTER_METADATA_TOPIC, 0)).dir()).join(QUORUM_LOG);
+    logs.check_needed_dirs().expect("a broker has none");
+    std::fs::write(&path, "").expect("written");
+    logs.check_needed_dirs().expect("it is there");
+    std::fs::remove_file(&path).expect("removed");
+    logs.check_needed_dirs().expect_err("it is gone");
+}

@@ -361,10 +361,10 @@ fn a_follower_that_cannot_append_leaves_at_once_and_stays_out() {
         fetch_offset: 0,
         log_start_offset: 0,
     };
-    for is_blocked in [true, false] {
+    for may_join in [false, true] {
         let effects = with_moment!(leading, |moment| {
-            (leading.state).on_fetch(&fetch, is_blocked, LeaderEpoch(1), 10, log, &moment)
+            (leading.state).on_fetch(&fetch, may_join, LeaderEpoch(1), 10, log, &moment)
         });
-        assert_eq!(effects.expect("noted").proposal.is_none(), is_blocked);
+        assert_eq!(effects.expect("noted").proposal.is_some(), may_join);
     }
 }

@@ -64,10 +64,10 @@ impl Background {
         let first = millis(config.log_initial_task_delay_ms);
         let interval = millis(config.log_retention_check_interval_ms);
         background.every("retention", first, interval, run_retention);
-        // Producers do not wait for the next regular run after an operator has lowered a retention.
+        // Producers do not wait for the next regular run if segments are due, as after an operator has lowered a retention.
         let name = "retention on full disks";
         background.every(name, first, HOUSEKEEPING_INTERVAL, |replicas| {
-            if replicas.shortages().is_any_full() {
+            if !replicas.shortages().is_empty() {
                 run_retention(replicas);
             }
         });

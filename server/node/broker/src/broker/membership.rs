@@ -11,6 +11,7 @@ use highwater_peer::directory_assignments::{send_assignments, tell_directories};
 use highwater_peer::leader_endpoint::PeerEndpoints;
 use highwater_peer::lifecycle::{BrokerLifecycle, BrokerState, LifecycleEnded};
 use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::runtime::replica_manager::Peers;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
@@ -188,13 +189,17 @@ fn peers(broker: &Arc<Broker>, config: &BrokerConfig) -> Peers {
     let controller = broker.controller.clone();
     let metadata = controller.clone();
     let failovers = Arc::clone(&broker.parts.cluster.failovers);
+    let replicas = Arc::downgrade(&broker.replicas);
     let endpoints = PeerEndpoints::new(
         controller.broker_id(),
         config.inter_broker_listener_name.clone(),
         config.replica_client(),
         move || metadata.image(),
     )
-    .reporting(move |leader, is_answering| failovers.on_contact(leader, is_answering));
+    .reporting(move |leader, is_answering| failovers.on_contact(leader, is_answering))
+    .telling(move || {
+        (replicas.upgrade()).map_or_else(Shortages::default, |replicas| replicas.shortages())
+    });
     let timeout_ms = config.controller_socket_timeout_ms.unsigned_abs();
     let request_timeout = Duration::from_millis(timeout_ms.into());
     let channel = broker

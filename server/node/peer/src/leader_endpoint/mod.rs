@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use highwater_client::{Client, ClientConfig, ClientError};
 use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::runtime::BoxFuture;
 use highwater_replication::runtime::leader_endpoint::{
     FetchRequest, FetchResponse, FetchedRemovals, LeaderEndpoint, LeaderEndpointError,
@@ -29,6 +30,8 @@ use self::questions::{Answer, Question, Questions};
 type Image = dyn Fn() -> Arc<ClusterImage> + Send + Sync;
 /// Takes a leader, and whether it answers fetches.
 type OnContact = dyn Fn(BrokerId, bool) + Send + Sync;
+/// Returns this broker's log directories that are short of space.
+type OwnShortages = dyn Fn() -> Shortages + Send + Sync;
 
 /// What the endpoints of a node share.
 struct Shared {
@@ -44,6 +47,7 @@ struct Shared {
 pub struct PeerEndpoints {
     shared: Arc<Shared>,
     on_contact: Option<Arc<OnContact>>,
+    shortages: Arc<OwnShortages>,
 }
 
 impl PeerEndpoints {
@@ -62,6 +66,7 @@ impl PeerEndpoints {
                 image: Box::new(image),
             }),
             on_contact: None,
+            shortages: Arc::new(Shortages::default),
         }
     }
 
@@ -73,6 +78,14 @@ impl PeerEndpoints {
         on_contact: impl Fn(BrokerId, bool) + Send + Sync + 'static,
     ) -> Self {
         self.on_contact = Some(Arc::new(on_contact));
+        self
+    }
+
+    /// Has each fetch tell the leader of this broker's `shortages` of disk space.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn telling(mut self, shortages: impl Fn() -> Shortages + Send + Sync + 'static) -> Self {
+        self.shortages = Arc::new(shortages);
         self
     }
 }
@@ -97,6 +110,7 @@ impl LeaderEndpointFactory for PeerEndpoints {
             }),
             is_answered: AtomicBool::new(true),
             on_contact: self.on_contact.clone(),
+            shortages: Arc::clone(&self.shortages),
             offsets: Questions::new(),
             epoch_ends: Questions::new(),
         })
@@ -113,6 +127,7 @@ struct PeerEndpoint {
     /// Whether the last fetch got a response.
     is_answered: AtomicBool,
     on_contact: Option<Arc<OnContact>>,
+    shortages: Arc<OwnShortages>,
     offsets: Questions<ReplicaOffset, i64>,
     epoch_ends: Questions<LeaderEpoch, Option<EpochEnd>>,
 }
@@ -199,7 +214,9 @@ impl LeaderEndpoint for PeerEndpoint {
         Box::pin(async move {
             let client = self.link.client()?;
             let fetched = client
-                .call_within(request::FETCH_VERSIONS, |_| request::fetch(request))
+                .call_within(request::FETCH_VERSIONS, |_| {
+                    request::fetch(request, &(self.shortages)())
+                })
                 .await;
             if self.is_answered.swap(fetched.is_ok(), Ordering::Relaxed) != fetched.is_ok()
                 && let Some(on_contact) = &self.on_contact

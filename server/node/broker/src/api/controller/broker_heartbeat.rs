@@ -38,7 +38,7 @@ pub(super) async fn handle(
     };
     let log_ends = request.log_ends.as_ref().map_or(&[][..], |field| &field.0);
     let intact = request.intact.as_ref().map_or(&[][..], |field| &field.0);
-    let shortages = request.shortages.as_ref().map_or(&[][..], |field| &field.0);
+    let shortages = (request.shortages.as_ref()).map(|field| Shortages::decode(&field.0));
     let cordoned = if ctx.api_version >= CORDONS {
         request.cordoned_log_dirs.clone()
     } else {
@@ -49,14 +49,18 @@ pub(super) async fn handle(
     let reports = decode_reports(log_ends)
         .and_then(|reports| decode_intact(reports, intact))
         .map_err(|_| ResponseError::InvalidRequest)?;
-    let shortages = Shortages::decode(shortages).map_err(|_| ResponseError::InvalidRequest)?;
-    let is_full = shortages.is_any_full();
+    let shortages = shortages
+        .transpose()
+        .map_err(|_| ResponseError::InvalidRequest)?;
+    let is_full = shortages.as_ref().is_some_and(Shortages::is_any_full);
     let (id, epoch) = (heartbeat.id, heartbeat.epoch);
     // Renews the session before the heartbeat is queued, so that a busy controller does not take its brokers for dead.
     with_sessions(part, |liveness, image, now_ms| {
         let offset = heartbeat.current_metadata_offset;
         liveness.on_heartbeat(image, id, epoch, offset, now_ms);
-        liveness.on_shortages(id, epoch, shortages, now_ms);
+        if let Some(shortages) = shortages {
+            liveness.on_shortages(id, epoch, shortages, now_ms);
+        }
     })?;
     if is_full {
         part.broker_sessions.on_full_disk();

@@ -26,8 +26,7 @@ impl Denials {
             return Self(denials);
         }
         if is_replica {
-            let checked = authorizer.require(ctx, Purpose::AsReplica, Resource::Cluster);
-            if checked.is_err() {
+            if !is_broker(part, ctx) {
                 denials.resize(targets.len(), Some(ResponseError::TopicAuthorizationFailed));
             }
             return Self(denials);
@@ -61,4 +60,10 @@ impl Denials {
     pub(super) fn get(&self, position: usize) -> Option<ResponseError> {
         self.0.get(position).copied().flatten()
     }
+}
+
+/// Whether the client may fetch as a replica.
+pub(super) fn is_broker(part: &RecordsPart, ctx: &RequestContext) -> bool {
+    let checked = (part.authorizer).require(ctx, Purpose::AsReplica, Resource::Cluster);
+    checked.is_ok()
 }

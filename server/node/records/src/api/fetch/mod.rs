@@ -34,8 +34,9 @@ use highwater_diagnosis::transport;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;
 use highwater_quotas::QuotaKind;
+use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::runtime::read::ReadIsolation;
-use highwater_replication::state::follower::BLOCKED_TAG;
+use highwater_replication::state::follower::ROOM_TAG;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
 use highwater_storage::{BrokerEpoch, BrokerId, TopicId};
 use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
@@ -45,7 +46,7 @@ use kafka_protocol::protocol::StrBytes;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use self::authorization::Denials;
+use self::authorization::{Denials, is_broker};
 use self::evaluate::{Evaluation, Limits, Pass, Reader};
 use crate::api::pending::deadline_after;
 use crate::fetch_session::context::SessionError;
@@ -86,6 +87,9 @@ pub fn decode_and_handle(
 /// the request to wait for records or to read them from disk.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) -> Reply {
     let reader = reader(&request, ctx.api_version);
+    if let Some((follower, _)) = reader.follower {
+        note_disks(part, ctx, follower, &request);
+    }
     let mut fetch = Fetch {
         part: Arc::clone(part),
         ctx: ctx.clone(),
@@ -153,6 +157,23 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         }
         fetch.answer_from_disk(context).await
     }))
+}
+
+/// Tells this broker's leaders which disks of `follower` are full. Its session may have no partition to check.
+fn note_disks(
+    part: &RecordsPart,
+    ctx: &RequestContext,
+    follower: BrokerId,
+    request: &FetchRequest,
+) {
+    let field = request.unknown_tagged_fields.get(&ROOM_TAG);
+    let Ok(shortages) = Shortages::decode(field.map_or(&[], |field| field)) else {
+        return tracing::debug!(%follower, "cannot read what a fetch says about the follower's disks");
+    };
+    let context = part.replicas.context();
+    (context.follower_disks()).report(follower, shortages, || {
+        context.image().broker(follower).is_some() && is_broker(part, ctx)
+    });
 }
 
 /// The state of one fetch request, apart from its session and targets.
@@ -380,7 +401,7 @@ fn reader(request: &FetchRequest, version: i16) -> Reader {
     };
     Reader {
         follower: (replica_id >= 0).then_some((BrokerId(replica_id), broker_epoch)),
-        reports_blocked: request.unknown_tagged_fields.contains_key(&BLOCKED_TAG),
+        reports_blocked: request.unknown_tagged_fields.contains_key(&ROOM_TAG),
         isolation: isolation(replica_id, request.isolation_level),
         leader_only: version < RACK_ID_FROM,
         is_debugging: replica_id == DEBUGGING_CONSUMER,

@@ -37,6 +37,8 @@ const EARLY_BULK_BYTES: usize = 1_200_000;
 const GREED_MS: u64 = 10_000;
 /// Longer than a follower may lag.
 const STANDSTILL: Duration = Duration::from_secs(35);
+/// Of a partition during the standstill: one new leader, and two followers that leave the ISR.
+const MAX_CHANGES: i32 = 3;
 /// The longest pause of a partition while all nodes run. It is well below the time that a follower may lag.
 const MAX_PAUSE_MS: u64 = 15_000;
 
@@ -111,7 +113,7 @@ pub(super) fn play(cluster: &Cluster, filler: Filler, rng: &mut Rng) {
             on_machine(&cluster.network, CLIENTS, load);
         });
         scene.fill();
-        sleep(STANDSTILL);
+        scene.stand_still();
         scene.check();
         if let Some(transaction) = transaction {
             transaction.commit(cluster, &scene.kept);
@@ -197,6 +199,34 @@ impl Scene<'_> {
                 }
             }
             sleep(Duration::from_millis(100));
+        }
+    }
+
+    /// Waits under load. Producers are refused if all disks are full, and no leader or ISR changes back and forth.
+    fn stand_still(&self) {
+        let epochs = || {
+            let image = self.cluster.observer.image().expect("the cluster runs");
+            let partitions = image.topics().flat_map(|topic| topic.partitions.iter());
+            Vec::from_iter(partitions.map(|partition| partition.partition_epoch.0))
+        };
+        let before = epochs();
+        sleep(STANDSTILL);
+        let changes = epochs()
+            .into_iter()
+            .zip(before)
+            .map(|(now, then)| now - then);
+        if let Some(changes) = changes.max().filter(|most| *most > MAX_CHANGES) {
+            story::fail(
+                "leaders and ISRs do not flap",
+                format_args!("a partition has changed {changes} times"),
+            );
+        }
+        if self.small.len() >= self.cluster.plan.brokers().count() && self.kept.refusal().is_none()
+        {
+            story::fail(
+                "full disks stop producers",
+                format_args!("all partitions take writes"),
+            );
         }
     }
 

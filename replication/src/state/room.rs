@@ -1,0 +1,136 @@
+//! When a leader refuses producers for its followers' disks.
+//!
+//! A follower that cannot copy a record leaves the ISR. If that takes the ISR below `min.insync.replicas`, nothing is
+//! committed any more, not even the marker of an open transaction. So the leader stops first.
+
+use highwater_storage::BrokerId;
+
+use super::leadership::LogOffsets;
+
+/// The followers' backlog may take one part in this many of the space that is left for it. The other leaders have
+/// backlogs too, and all brokers may share one disk.
+const BACKLOG_DIVISOR: u64 = 4;
+
+/// Why a leader whose own disk has room refuses a producer.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum NoRoom {
+    #[error(
+        "the disk is full on the brokers {0:?}, without which the partition has fewer than min.insync.replicas. \
+         Delete a topic or records, or lower log.dir.min.free.bytes"
+    )]
+    OnFollowers(Vec<i32>),
+    #[error(
+        "the disk is close to log.dir.min.free.bytes, and followers have yet to copy {0} bytes. Retry, or delete a \
+         topic or records"
+    )]
+    ForBacklog(u64),
+}
+
+/// Refuses producers unless `min_isr` members of `isr` have disks that are not full.
+pub(crate) fn check_followers(
+    isr: &[BrokerId],
+    min_isr: usize,
+    is_full: impl Fn(BrokerId) -> bool,
+) -> Result<(), NoRoom> {
+    let full = Vec::from_iter(isr.iter().filter(|id| is_full(**id)).map(|id| id.0));
+    if full.is_empty() || isr.len() - full.len() >= min_isr {
+        return Ok(());
+    }
+    Err(NoRoom::OnFollowers(full))
+}
+
+/// Refuses producers if the bytes that all followers of this broker have yet to copy might not fit into `space`. The
+/// followers' disks are taken to be like the leader's.
+pub(crate) fn check_backlog(backlog_bytes: u64, space: u64) -> Result<(), NoRoom> {
+    if backlog_bytes > space / BACKLOG_DIVISOR {
+        return Err(NoRoom::ForBacklog(backlog_bytes));
+    }
+    Ok(())
+}
+
+/// An estimate of the bytes that the in-sync followers of one partition have yet to copy.
+#[derive(Debug, Default)]
+pub(crate) struct Backlog {
+    /// Of the records between the two offsets.
+    bytes: u64,
+    high_watermark: i64,
+    log_end_offset: i64,
+    followers: usize,
+}
+
+impl Backlog {
+    /// Takes the log's offsets after `appended` more bytes, and how many `followers` the high watermark waits for.
+    pub(crate) fn update(&mut self, appended: usize, log: LogOffsets, followers: usize) {
+        let before = self.log_end_offset.abs_diff(self.high_watermark);
+        let left = self.log_end_offset.saturating_sub(log.high_watermark);
+        let left = u64::try_from(left).unwrap_or(0).min(before);
+        let bytes = u128::from(self.bytes) * u128::from(left) / u128::from(before.max(1));
+        let is_behind = followers > 0 && log.high_watermark < log.log_end_offset;
+        *self = Self {
+            bytes: if is_behind {
+                bytes as u64 + appended as u64
+            } else {
+                0
+            },
+            high_watermark: log.high_watermark,
+            log_end_offset: log.log_end_offset,
+            followers,
+        };
+    }
+
+    /// For all followers together.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes * self.followers as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn producers_are_refused_only_for_followers_that_the_minimum_needs() {
+        for (isr, min_isr, full, refused_for) in [
+            (&[1, 2, 3][..], 2, &[3][..], &[][..]),
+            (&[1, 2, 3], 2, &[2, 3], &[2, 3]),
+            (&[1, 2, 3], 1, &[2, 3], &[]),
+            (&[1, 2], 2, &[2, 3], &[2]),
+            (&[1], 2, &[2, 3], &[]),
+        ] {
+            let isr = Vec::from_iter(isr.iter().copied().map(BrokerId));
+            let refusal = check_followers(&isr, min_isr, |id| full.contains(&id.0)).err();
+            let expected =
+                (!refused_for.is_empty()).then(|| NoRoom::OnFollowers(refused_for.to_vec()));
+            assert_eq!(refusal, expected, "{isr:?} {min_isr} {full:?}");
+        }
+    }
+
+    #[test]
+    fn a_backlog_follows_the_high_watermark_and_ends_with_its_followers() {
+        let mut backlog = Backlog::default();
+        for (appended, high_watermark, log_end_offset, followers, bytes) in [
+            (1000, 0, 10, 2, 2000),
+            (1000, 0, 20, 2, 4000),
+            (0, 15, 20, 2, 1000),
+            (100, 20, 21, 1, 100),
+            (0, 21, 21, 1, 0),
+            (1000, 21, 31, 1, 1000),
+            (1000, 21, 41, 0, 0),
+        ] {
+            let log = LogOffsets {
+                log_start_offset: 0,
+                high_watermark,
+                log_end_offset,
+            };
+            backlog.update(appended, log, followers);
+            assert_eq!(backlog.bytes(), bytes, "{log:?}");
+        }
+    }
+
+    #[test]
+    fn a_backlog_stops_producers_only_on_a_disk_that_it_could_fill() {
+        assert_eq!(check_backlog(2 << 30, 8 << 30), Ok(()));
+        assert_eq!(check_backlog(2 << 30, u64::MAX), Ok(()));
+        assert_eq!(check_backlog(9, 32), Err(NoRoom::ForBacklog(9)));
+    }
+}

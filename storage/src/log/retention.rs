@@ -248,15 +248,21 @@ impl Log {
         Ok(count)
     }
 
-    /// Begins a new segment so that all present ones can be deleted. On a full disk it does without `preallocate`.
+    /// Begins a new segment so that all present ones can be deleted. On a full disk it does without `preallocate`, and
+    /// takes the reserve if the log has no other segment to free.
     fn roll_for_deletion(
         &self,
         writer: &mut Writer,
         config: &LogConfig,
         now_ms: i64,
     ) -> Result<(), StorageError> {
+        let log_dir = &self.location().log_dir;
         let mut rolled = self.roll(writer, config, now_ms);
-        if config.preallocate && rolled.as_ref().is_err_and(StorageError::is_storage_full) {
+        if rolled.as_ref().is_err_and(StorageError::is_storage_full) {
+            let is_only_segment = self.segments.load().as_slice().len() == 1;
+            if is_only_segment && log_dir.release_reserve()? {
+                tracing::warn!(topic_partition = %self.topic_partition, "the disk is full, using the reserved space to delete a segment");
+            }
             let unreserved = LogConfig {
                 preallocate: false,
                 ..config.clone()
@@ -265,7 +271,7 @@ impl Log {
         }
         rolled
             .map(drop)
-            .inspect_err(|error| self.location().log_dir.note_error(error))
+            .inspect_err(|error| log_dir.note_error(error))
     }
 
     /// Flushes the leader epochs if the log start offset is beyond the recovery point. Call it before the log start is

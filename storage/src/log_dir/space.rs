@@ -13,10 +13,12 @@ use highwater_types::Room;
 use parking_lot::Mutex;
 
 use super::LogDir;
-use crate::errors::StorageError;
+use crate::errors::{StorageError, if_found};
 use crate::free_space::{Appender, Floor, FreeSpace, NoSpace};
 use crate::log_config::LogConfig;
+use crate::log_manager::RESERVE_FILE;
 use crate::segment::Segment;
+use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
 const TRIAL_FILE: &str = ".trial";
 
@@ -110,6 +112,17 @@ impl LogDir {
         if error.is_storage_full() && !is_refusal(error) {
             self.note_shortage();
         }
+    }
+
+    /// Deletes the reserve of the metadata log if that lies in this directory, for a deletion that needs space before it
+    /// frees any. Says whether there was one. Its owner creates it again.
+    pub(crate) fn release_reserve(&self) -> Result<bool, StorageError> {
+        let metadata_log = TopicPartition::new(CLUSTER_METADATA_TOPIC, 0).to_string();
+        let path = self.path.join(metadata_log).join(RESERVE_FILE);
+        let removed = if_found(fs::remove_file(&path));
+        Ok(removed
+            .map_err(|error| StorageError::io("remove", &path, error))?
+            .is_some())
     }
 
     /// Has all space that is reserved or waits for its deletion freed, and refuses nobody.

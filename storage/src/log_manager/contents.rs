@@ -16,6 +16,9 @@ const SNAPSHOT_SUFFIX: &str = ".checkpoint";
 /// The name of the controller's own log file, which it syncs. After a power cut that file may have all the metadata,
 /// and the segments none.
 pub const QUORUM_LOG: &str = "quorum-log";
+/// The file beside the metadata log that sets space aside for the way out of a full disk.
+#[doc(hidden)]
+pub const RESERVE_FILE: &str = "reserve";
 /// The size of a [`QUORUM_LOG`] without any record.
 pub const QUORUM_LOG_HEADER_BYTES: u64 = 12;
 

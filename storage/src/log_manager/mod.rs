@@ -51,6 +51,8 @@ use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use cleaner::Passes;
+#[doc(hidden)]
+pub use contents::RESERVE_FILE;
 pub use contents::{QUORUM_LOG, QUORUM_LOG_HEADER_BYTES};
 use deletion::PendingRemoval;
 use folders::{MoveFolder, is_present};

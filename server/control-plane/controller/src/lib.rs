@@ -89,6 +89,8 @@ pub use quorum::{
 };
 pub use quorum_view::{ControllerNode, QuorumReplica, QuorumStatus, QuorumView};
 #[doc(hidden)]
+pub use reserve::Reserve;
+#[doc(hidden)]
 pub use scram_notes::{ScramNotes, jaas_users_features, sweep_deleted_users};
 pub use start::{Controller, ControllerSettings};
 pub use voter_set::{VOTERS_TAG, VoterChange, VoterChangeError, VoterSet};

@@ -2,7 +2,7 @@
 //! metadata log, and must still work then.
 //!
 //! A file of random bytes holds the space. When a write that may use the reserve finds the disk full, the file is removed and
-//! the write is retried. The controller creates the file again when there is space.
+//! the write is retried. The node creates the file again when there is space.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -12,8 +12,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use highwater_host::fs;
 use highwater_metadata::MetadataError;
 use highwater_storage::StorageError;
+use highwater_storage::log_manager::RESERVE_FILE as FILE_NAME;
 
-const FILE_NAME: &str = "reserve";
 /// Space for the new leader epochs of 10,000 partitions, or the deletion of as many topics.
 pub(super) const RESERVE_BYTES: usize = 1 << 20;
 /// The reserve is made only where more than this is free.
@@ -37,7 +37,7 @@ impl Room {
 
 /// The file that holds the reserved space.
 #[derive(Debug)]
-pub(super) struct Reserve {
+pub struct Reserve {
     path: PathBuf,
     is_held: bool,
     /// The file has zeros, as earlier releases wrote it, which take no space on a file system that compresses.
@@ -48,7 +48,7 @@ pub(super) struct Reserve {
 impl Reserve {
     /// The reserve in `metadata_dir`: a file that sets space aside for a full disk. This finds an existing file, but
     /// creates none: [`Self::hold`] does.
-    pub(super) fn new(metadata_dir: &Path) -> Self {
+    pub fn new(metadata_dir: &Path) -> Self {
         let path = metadata_dir.join(FILE_NAME);
         let is_held = path
             .metadata()
@@ -72,7 +72,10 @@ impl Reserve {
     }
 
     /// Runs `write`. If the disk is full and the reserve is held, deletes the reserve file and runs `write` once more.
-    pub(super) fn write_when_full<T>(
+    ///
+    /// # Errors
+    /// Those of `write`, or of deleting the file.
+    pub fn write_when_full<T>(
         &mut self,
         mut write: impl FnMut() -> Result<T, MetadataError>,
     ) -> Result<T, MetadataError> {
@@ -114,7 +117,9 @@ impl Reserve {
 
     /// Creates the reserve file if it is missing and the disk has ample space. A failure is only logged, as the caller
     /// tries again later.
-    pub(super) fn hold(&mut self) {
+    pub fn hold(&mut self) {
+        // The deletion of a segment may have taken it.
+        self.is_held &= self.path.exists();
         if self.is_held() || !self.has_free_space() {
             return;
         }
@@ -183,6 +188,16 @@ mod tests {
         let bytes = std::fs::read(&file).expect("read");
         let words = std::collections::BTreeSet::from_iter(bytes.chunks(8));
         assert_eq!(words.len(), RESERVE_BYTES / 8);
+    }
+
+    #[test]
+    fn a_reserve_that_a_deletion_has_taken_is_created_again() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let mut reserve = Reserve::new(dir.path());
+        reserve.hold();
+        std::fs::remove_file(dir.path().join(FILE_NAME)).expect("removed");
+        reserve.hold();
+        assert!(dir.path().join(FILE_NAME).exists());
     }
 
     #[test]

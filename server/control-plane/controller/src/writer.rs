@@ -48,6 +48,8 @@ const MAX_GROUP_BYTES: usize = 1 << 20;
 /// The pause before the reserve file is created or tried again, so that the start or the deletion that needs the space
 /// can finish first.
 const RESERVE_PAUSE: Duration = Duration::from_secs(1);
+/// How often the controller checks that the reserve is still there.
+const RESERVE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a controller whose disk is full waits before it tries again to begin its epoch.
 const FULL_DISK_BACKOFF: Duration = Duration::from_secs(1);
 /// How soon a lease that was found expired is looked at again.
@@ -138,9 +140,9 @@ impl Writer {
                     self.advance();
                 }
                 () = sleep_until_due(gives_up_at) => self.give_up(),
-                () = tokio::time::sleep_until(reserve_due), if !self.quorum.disk_space().holds_reserve() => {
-                    self.quorum.disk_space().hold_reserve();
-                    reserve_due = clock::now() + RESERVE_PAUSE;
+                () = tokio::time::sleep_until(reserve_due) => {
+                    let is_held = self.quorum.disk_space().hold_reserve();
+                    reserve_due = clock::now() + if is_held { RESERVE_CHECK_INTERVAL } else { RESERVE_PAUSE };
                 }
                 () = tokio::time::sleep(STOP_TIMEOUT), if is_waiting && self.state.is_stopping => {
                     tracing::info!(
@@ -439,7 +441,7 @@ impl Writer {
         }
         let reserved = match group.batches.len() {
             0 => Ok(()),
-            bytes => self.quorum.reserve(bytes as u64, group.only_deletes),
+            bytes => self.quorum.reserve(bytes as u64, group.has_way_out),
         };
         match reserved {
             Ok(()) if group.batches.is_empty() => group.releases.answer(&Ok(())),

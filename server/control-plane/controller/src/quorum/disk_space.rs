@@ -79,14 +79,11 @@ impl DiskSpace {
         }
     }
 
-    /// Whether the [`Reserve`] file exists, which sets space aside so that a topic can still be deleted on a full disk.
-    pub(crate) fn holds_reserve(&self) -> bool {
-        self.reserve.lock().is_held()
-    }
-
     /// Creates the [`Reserve`] file, which sets space aside for a full disk, if it is missing and the disk has ample
-    /// space.
-    pub(crate) fn hold_reserve(&self) {
-        self.reserve.lock().hold();
+    /// space. Returns whether it exists now.
+    pub(crate) fn hold_reserve(&self) -> bool {
+        let mut reserve = self.reserve.lock();
+        reserve.hold();
+        reserve.is_held()
     }
 }

@@ -15,8 +15,8 @@ pub(super) struct Group {
     pub(super) image: ClusterImage,
     pub(super) batches: BytesMut,
     pub(super) releases: Releases,
-    /// Whether every record deletes a topic. Such a group frees disk space, so it may use the reserve.
-    pub(super) only_deletes: bool,
+    /// Whether a request in it is [a way out](is_way_out) of full disks, so that the group may use the reserve.
+    pub(super) has_way_out: bool,
 }
 
 impl Group {
@@ -29,7 +29,7 @@ impl Group {
             image: image.clone(),
             batches: BytesMut::new(),
             releases: Releases::default(),
-            only_deletes: true,
+            has_way_out: false,
         }
     }
 
@@ -48,8 +48,7 @@ impl Group {
         let batch = data_batch(records, base_offset, self.epoch, now_ms)?;
         self.batches.extend_from_slice(&batch);
         self.image = image;
-        let deletes = |record: &MetadataRecord| matches!(record, MetadataRecord::RemoveTopic(_));
-        self.only_deletes &= records.iter().all(deletes);
+        self.has_way_out |= is_way_out(records);
         Ok(())
     }
 
@@ -84,4 +83,25 @@ impl Group {
             batches: std::mem::take(&mut self.batches).freeze(),
         }
     }
+}
+
+/// Whether an operator may need these `records` of one request to free disk space: they delete a topic or records,
+/// change a setting such as the retention, or put a broker back into service.
+fn is_way_out(records: &[MetadataRecord]) -> bool {
+    use MetadataRecord::{
+        BrokerRegistrationChange, Config, FenceBroker, RegisterBroker, RemoveTopic, Topic,
+        UnfenceBroker,
+    };
+    let helps = |record: &MetadataRecord| {
+        matches!(
+            record,
+            RemoveTopic(_)
+                | Config(_)
+                | RegisterBroker(_)
+                | BrokerRegistrationChange(_)
+                | FenceBroker(_)
+                | UnfenceBroker(_)
+        )
+    };
+    records.iter().any(helps) && !records.iter().any(|record| matches!(record, Topic(_)))
 }

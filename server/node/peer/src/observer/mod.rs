@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use highwater_client::{Backoff, Client, ClientConfig};
-use highwater_controller::{QuorumView, VOTERS_TAG, VoterSet};
+use highwater_controller::{QuorumView, Reserve, VOTERS_TAG, VoterSet};
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock::now_ms;
 use highwater_host::task;
@@ -116,6 +116,8 @@ struct Observer {
     /// This node as the controllers know it.
     identity: Replica,
     replica: MetadataReplica,
+    /// Without it, a broker whose last byte is taken could learn of no deletion and no new leader.
+    reserve: Reserve,
     publisher: Arc<MetadataPublisher>,
     /// Where the rest of the node learns who leads.
     view: Arc<QuorumView>,
@@ -156,6 +158,7 @@ impl Observer {
                 cluster_id: StrBytes::from_string(settings.cluster_id.clone()),
             },
             settings,
+            reserve: Reserve::new(replica.dir()),
             replica,
             publisher,
             view,
@@ -392,13 +395,15 @@ impl Observer {
         let fetched = self.uncommitted.end_offset().abs_diff(end_before);
         self.view.counters().fetched_records.add(fetched);
         for batches in self.uncommitted.commit(high_watermark) {
-            match self.replica.append(&batches, leader_epoch, now_ms()) {
+            let append = || self.replica.append(&batches, leader_epoch, now_ms());
+            match self.reserve.write_when_full(append) {
                 Ok(delta) => self.publish(&delta),
                 Err(error) => return self.on_disk_error(error).await,
             }
         }
         self.view.on_leader_heard();
         self.snapshot_if_due();
+        self.reserve.hold();
         Ok(())
     }
 
@@ -447,7 +452,8 @@ impl Observer {
         let Some(content) = self.snapshot_content(client, &id).await else {
             return Ok(());
         };
-        match self.replica.install_snapshot(&id, &content) {
+        let install = || self.replica.install_snapshot(&id, &content);
+        match self.reserve.write_when_full(install) {
             Ok(delta) => {
                 tracing::info!(
                     end_offset = id.end_offset,

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use futures_util::future::join;
+use highwater_storage::log_manager::RESERVE_FILE;
 use simulation_machine::now_ms;
 
 use self::coordinators::Transaction;
@@ -135,6 +136,11 @@ pub(super) fn play(cluster: &Cluster, filler: Filler, rng: &mut Rng) {
     cluster.wait_until_whole();
     coordinators::join_and_commit(cluster, KEPT);
     scene.kept.read_back();
+    if filler == Filler::OtherProgram {
+        // No deletion frees the disk of a node that is only a controller.
+        let controllers = scene.small.iter().filter(|node| !node.plan.is_broker);
+        controllers.for_each(|node| node.allow_failure());
+    }
 }
 
 /// Restarts the cluster with small disks in one broker, two brokers or all nodes, and returns those.
@@ -189,8 +195,13 @@ impl Scene<'_> {
     /// space the node could neither start nor learn of a deletion.
     fn take_last_bytes(&self) {
         let end_ms = now_ms() + GREED_MS;
-        let has_reserve =
-            |node: &Node| node.disk.root().join(METADATA_LOG).join("reserve").exists();
+        let has_reserve = |node: &Node| {
+            node.disk
+                .root()
+                .join(METADATA_LOG)
+                .join(RESERVE_FILE)
+                .exists()
+        };
         let had_reserve = Vec::from_iter(self.small.iter().map(|node| has_reserve(node)));
         while now_ms() < end_ms {
             for (node, had_reserve) in self.small.iter().zip(&had_reserve) {

@@ -100,6 +100,18 @@ def fill_in_transaction(bootstrap: str, topic: str) -> None:
     say(error=",".join(bulk.errors), read=record.value().decode(), committed=committed.offset)
 
 
+def flood(bootstrap: str, topic: str) -> None:
+    """Writes small batches to three partitions with acks=1, until one is refused."""
+    settings = {"acks": 1, "enable.idempotence": False, "retries": 0, "batch.size": 20_000}
+    bulk = Deliveries(bootstrap, **settings, **{"queue.buffering.max.kbytes": 20_000})
+    while not bulk.errors:
+        for partition in range(3):
+            bulk.send(topic, bytes(10_000), partition=partition)
+        bulk.producer.poll(0)
+    bulk.producer.flush(60)
+    say(error=",".join(bulk.errors))
+
+
 def observe(bootstrap, topic):
     """What librdkafka's Metadata shows of a topic."""
     metadata = AdminClient({"bootstrap.servers": bootstrap}).list_topics(topic, timeout=30)

@@ -2,6 +2,8 @@
 //!
 //! Apache Kafka takes a full directory for a failed one, and ends.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use compat_tests::cluster::{
     Cluster, ClusterOptions, FileSystem, Shape, SmallDisk, for_highwater_cluster,
@@ -17,7 +19,7 @@ use kafka_protocol::messages::incremental_alter_configs_request::{
 use kafka_protocol::messages::{DeleteRecordsRequest, IncrementalAlterConfigsRequest};
 use serde_json::json;
 
-use crate::librdkafka::fill_in_transaction;
+use crate::librdkafka::{fill_in_transaction, flood};
 use crate::support::{
     LATEST, LONG, elect_preferred, epochs_of_batches, offset_at, one, produce, produce_all,
     set_topic_config, sizes_on_disk,
@@ -228,23 +230,53 @@ fn a_leader_with_room_stops_producers_before_it_loses_the_followers_that_it_need
     });
 }
 
+/// Each leader is far ahead of its followers when the disks fill, unless it waits for them.
 #[test]
-fn a_leader_leaves_room_for_what_its_followers_have_yet_to_copy() {
-    let options = ClusterOptions::new().with_controller_apart();
-    on_disks(options, TMPFS, |cluster| {
-        cluster.create_topic("bulk", &[&ALL], &[]);
-        cluster.create_topic("orders", &[&[1, 2]], &[]);
-        cluster.pause(3).unwrap();
+fn a_flood_without_acknowledgements_of_followers_leaves_them_room_to_catch_up() {
+    let options = ALL.iter().fold(ClusterOptions::new(), |options, id| {
+        // Followers copy one batch with each fetch.
+        options.set_on(*id, "replica.fetch.max.bytes", 1)
+    });
+    on_disks(options, (FileSystem::Tmpfs, 64, 60), |cluster| {
+        cluster.create_topic("bulk", &[&ALL, &[2, 3, 1], &[3, 1, 2]], &[]);
+        let outcome = flood(cluster, "bulk");
+        assert_eq!(outcome, json!({"error": "KAFKA_STORAGE_ERROR"}));
+        eventually(Cluster::PATIENCE, "the followers have all records", || {
+            let sizes = ALL.map(|id| sizes_on_disk(cluster, id, "bulk"));
+            sizes.iter().all(|size| *size == sizes[0]).then_some(())
+        });
+    });
+}
+
+#[test]
+fn a_burst_that_fits_on_nearly_full_disks_is_not_refused() {
+    on_disks(ClusterOptions::new(), TMPFS, |cluster| {
+        cluster.create_topic("orders", &[&ALL], &[]);
         let mut connection = cluster.connect(1).unwrap();
-        let mut replies =
-            std::iter::repeat_with(|| produce(&mut connection, "bulk", 1, LONG, large()));
-        let refusal = replies
-            .find(|reply| reply.error_code != code::NONE)
-            .unwrap();
-        assert_eq!(refusal.error_code, code::KAFKA_STORAGE_ERROR);
-        assert!(refusal.error_message.unwrap().contains("have yet to copy"));
-        assert_eq!(write(cluster, "orders"), code::NONE);
+        cluster.pause(3).unwrap();
+        for _ in 0..10 {
+            let reply = produce(
+                &mut connection,
+                "orders",
+                1,
+                Duration::from_millis(100),
+                large(),
+            );
+            assert_eq!(reply.error_code, code::NONE);
+        }
         cluster.resume(3).unwrap();
+    });
+}
+
+/// XFS needs space for a new file, and the log needs a new segment before it can delete its only one.
+#[test]
+fn deleting_the_records_of_an_only_segment_frees_an_xfs_disk_without_a_free_byte() {
+    let options = ClusterOptions::with_defaults(Shape::Combined(1));
+    on_disks(options, (FileSystem::Xfs, 320, 160), |cluster| {
+        cluster.create_topic("bulk", &[&[1]], &[]);
+        write_until(cluster, "bulk", code::KAFKA_STORAGE_ERROR);
+        cluster.disk(1).unwrap().fill().unwrap();
+        delete_all_records(cluster, "bulk");
         write_until(cluster, "bulk", code::NONE);
     });
 }

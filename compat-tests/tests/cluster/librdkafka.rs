@@ -63,6 +63,12 @@ pub(crate) fn fill_in_transaction(cluster: &Cluster, topic: &str) -> Value {
     output(program(cluster, "fill_in_transaction", &[topic]))
 }
 
+/// Writes to three partitions with `acks=1` as fast as possible, and gives the first error.
+#[track_caller]
+pub(crate) fn flood(cluster: &Cluster, topic: &str) -> Value {
+    output(program(cluster, "flood", &[topic]))
+}
+
 /// What became of records.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(crate) struct Deliveries {

@@ -14,7 +14,6 @@ use compat_tests::raw::{
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
-use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::incremental_alter_configs_request::{
@@ -188,16 +187,14 @@ pub(crate) fn elect(cluster: &Cluster, topic: &str, election_type: i8) -> i16 {
     result.error_code
 }
 
-/// What DescribeLogDirs says of the size of partition 0 on a broker.
+/// What DescribeLogDirs says of the size of a topic on a broker.
 #[track_caller]
 pub(crate) fn sizes_on_disk(cluster: &Cluster, id: i32, topic: &str) -> i64 {
-    let wanted = DescribableLogDirTopic::default()
-        .with_topic(topic_name(topic))
-        .with_partitions(vec![0]);
-    let request = DescribeLogDirsRequest::default().with_topics(Some(vec![wanted]));
+    let request = DescribeLogDirsRequest::default().with_topics(None);
     let reply = cluster.connect(id).unwrap().call(4, &request).unwrap();
     let topics = reply.results.iter().flat_map(|result| &result.topics);
     let sizes = topics
+        .filter(|found| found.name == topic_name(topic))
         .flat_map(|topic| &topic.partitions)
         .map(|partition| partition.partition_size);
     sizes.sum()

@@ -1,4 +1,4 @@
-//! When a leader refuses producers for its followers' disks.
+//! When a leader refuses or delays producers for its followers' disks.
 //!
 //! A follower that cannot copy a record leaves the ISR. If that takes the ISR below `min.insync.replicas`, nothing is
 //! committed any more, not even the marker of an open transaction. So the leader stops first.
@@ -11,41 +11,38 @@ use super::leadership::LogOffsets;
 /// backlogs too, and all brokers may share one disk.
 const BACKLOG_DIVISOR: u64 = 4;
 
-/// Why a leader whose own disk has room refuses a producer.
+/// The brokers for whose full disks a leader refuses producers.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NoRoom {
-    #[error(
-        "the disk is full on the brokers {0:?}, without which the partition has fewer than min.insync.replicas. \
-         Delete a topic or records, or lower log.dir.min.free.bytes"
-    )]
-    OnFollowers(Vec<i32>),
-    #[error(
-        "the disk is close to log.dir.min.free.bytes, and followers have yet to copy {0} bytes. Retry, or delete a \
-         topic or records"
-    )]
-    ForBacklog(u64),
-}
+#[error(
+    "the disk is full on the brokers {0:?}, without which the partition has fewer than min.insync.replicas. Delete a \
+     topic or records, or lower log.dir.min.free.bytes"
+)]
+pub(crate) struct FullFollowers(Vec<i32>);
 
 /// Refuses producers unless `min_isr` members of `isr` have disks that are not full.
 pub(crate) fn check_followers(
     isr: &[BrokerId],
     min_isr: usize,
     is_full: impl Fn(BrokerId) -> bool,
-) -> Result<(), NoRoom> {
+) -> Result<(), FullFollowers> {
     let full = Vec::from_iter(isr.iter().filter(|id| is_full(**id)).map(|id| id.0));
     if full.is_empty() || isr.len() - full.len() >= min_isr {
         return Ok(());
     }
-    Err(NoRoom::OnFollowers(full))
+    Err(FullFollowers(full))
 }
 
-/// Refuses producers if the bytes that all followers of this broker have yet to copy might not fit into `space`. The
-/// followers' disks are taken to be like the leader's.
-pub(crate) fn check_backlog(backlog_bytes: u64, space: u64) -> Result<(), NoRoom> {
-    if backlog_bytes > space / BACKLOG_DIVISOR {
-        return Err(NoRoom::ForBacklog(backlog_bytes));
-    }
-    Ok(())
+/// Whether the bytes that all followers of this broker have yet to copy might not fit into `space`. The followers' disks
+/// are taken to be like the leader's. Producers then have to wait: a refusal that ends within moments would let a later
+/// batch overtake the refused one.
+pub(crate) fn is_backlog_too_large(backlog_bytes: u64, space: u64) -> bool {
+    backlog_bytes > space / BACKLOG_DIVISOR
+}
+
+/// Whether an ISR of `size` can do without a follower that would soon leave it again. It must keep its minimum, and a
+/// successor for the leader.
+pub(crate) fn can_do_without_follower(size: usize, min_isr: usize) -> bool {
+    size >= min_isr.max(2)
 }
 
 /// An estimate of the bytes that the in-sync followers of one partition have yet to copy.
@@ -99,8 +96,7 @@ mod tests {
         ] {
             let isr = Vec::from_iter(isr.iter().copied().map(BrokerId));
             let refusal = check_followers(&isr, min_isr, |id| full.contains(&id.0)).err();
-            let expected =
-                (!refused_for.is_empty()).then(|| NoRoom::OnFollowers(refused_for.to_vec()));
+            let expected = (!refused_for.is_empty()).then(|| FullFollowers(refused_for.to_vec()));
             assert_eq!(refusal, expected, "{isr:?} {min_isr} {full:?}");
         }
     }
@@ -128,9 +124,18 @@ mod tests {
     }
 
     #[test]
-    fn a_backlog_stops_producers_only_on_a_disk_that_it_could_fill() {
-        assert_eq!(check_backlog(2 << 30, 8 << 30), Ok(()));
-        assert_eq!(check_backlog(2 << 30, u64::MAX), Ok(()));
-        assert_eq!(check_backlog(9, 32), Err(NoRoom::ForBacklog(9)));
+    fn a_backlog_delays_producers_only_on_a_disk_that_it_could_fill() {
+        assert!(!is_backlog_too_large(2 << 30, 8 << 30));
+        assert!(!is_backlog_too_large(2 << 30, u64::MAX));
+        assert!(is_backlog_too_large(9, 32));
+    }
+
+    #[test]
+    fn a_full_follower_joins_an_isr_that_lacks_its_minimum_or_a_successor() {
+        let without = |(size, min_isr)| can_do_without_follower(size, min_isr);
+        assert_eq!(
+            [(1, 1), (2, 1), (2, 2), (2, 3)].map(without),
+            [false, true, true, false]
+        );
     }
 }

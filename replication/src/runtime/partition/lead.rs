@@ -94,7 +94,7 @@ impl Partition {
             self.on_follower_fetch(fetch, may_join, checked_in, log_end_offset, request)?;
         }
         if is_blocked {
-            self.context.follower_disks.on_blocked(replica);
+            self.note_blocked(replica);
             self.lead(|leader, partition| {
                 let offsets = partition.offsets();
                 (partition.context)

@@ -57,6 +57,8 @@ pub struct Partition {
     pub(super) removal_wait: Mutex<RemovalWait>,
     /// What the followers have yet to copy. It is part of the broker's sum until this replica stops leading.
     pub(super) backlog: Mutex<Backlog>,
+    /// When each follower last said that it cannot append.
+    pub(super) blocked_ms: Mutex<BTreeMap<BrokerId, i64>>,
     /// Whether the topic's `leader.` and `follower.replication.throttled.replicas` name this
     /// replica.
     pub(super) is_leader_throttled: AtomicBool,
@@ -146,6 +148,7 @@ impl Partition {
             turns: Mutex::default(),
             removal_wait: Mutex::default(),
             backlog: Mutex::default(),
+            blocked_ms: Mutex::default(),
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
             is_observer: AtomicBool::new(false),

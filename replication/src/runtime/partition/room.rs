@@ -1,47 +1,71 @@
 //! Applies [the rules for followers' disks](crate::state::room) to a leader.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use highwater_storage::{AppendError, BrokerId, StorageError};
+use tokio::sync::Notify;
 
 use super::role::Partition;
 use super::view::{PartitionView, RoleView};
-use crate::cluster::topic_name::is_internal;
-use crate::state::room::{NoRoom, check_backlog, check_followers};
+use crate::state::room::{can_do_without_follower, check_followers, is_backlog_too_large};
 
 impl Partition {
     /// Fails, as a full disk does, if the followers could not copy more records of producers.
     pub(super) fn check_room_on_followers(&self) -> Result<(), AppendError> {
-        self.find_room().map_err(|refusal| {
+        if !self.context.follower_disks.is_any_full() {
+            return Ok(());
+        }
+        let view = self.view.load();
+        let min_isr = min_isr(&view).unwrap_or(0);
+        check_followers(&view.isr, min_isr, |id| self.is_full_on(id)).map_err(|refusal| {
             let error = io::Error::new(io::ErrorKind::StorageFull, refusal);
             StorageError::io("append in", self.log.log_dir(), error).into()
         })
     }
 
-    fn find_room(&self) -> Result<(), NoRoom> {
-        let disks = &self.context.follower_disks;
-        if disks.is_any_full()
-            && let view = self.view.load()
-            && let Some(min_isr) = min_isr(&view)
-        {
-            check_followers(&view.isr, min_isr, |id| self.is_full_on(id))?;
-        }
-        let backlog_bytes = disks.backlog_bytes.load(Relaxed);
-        // A producer that waits for its followers adds little to the backlog of others.
-        if backlog_bytes == 0 || self.backlog.lock().bytes() == 0 {
-            return Ok(());
-        }
-        check_backlog(backlog_bytes, self.log.space_for_followers())
+    /// Whether this leader's followers are behind, on a disk that might not hold all that they have yet to copy. A
+    /// producer should then await [`until_copied`](Self::until_copied) for a while.
+    #[doc(hidden)]
+    pub fn is_too_far_ahead(&self) -> bool {
+        let backlog_bytes = self.context.follower_disks.backlog_bytes.load(Relaxed);
+        backlog_bytes > 0
+            && is_backlog_too_large(backlog_bytes, self.log.space_for_followers())
+            && self.backlog.lock().bytes() > 0
     }
 
-    /// Whether `follower` stays out of the ISR although it has caught up: its disk has stopped it before and is still
-    /// full, so that it would soon leave again. It joins if the ISR needs it, or if no producer can stop it.
+    /// Waits until the followers have the present records, or the role or the ISR changes. Returns at once unless this
+    /// leader [is too far ahead](Self::is_too_far_ahead).
+    #[doc(hidden)]
+    pub async fn until_copied(&self) {
+        if self.is_too_far_ahead() {
+            let (copied, end) = (Arc::new(Notify::new()), self.log.log_end_offset());
+            let _registration = self.high_watermark_watch.register(end, Arc::clone(&copied));
+            if self.is_too_far_ahead() && self.log.high_watermark() < end {
+                copied.notified().await;
+            }
+        }
+    }
+
+    /// Notes that `follower` has said that it cannot append.
+    pub(super) fn note_blocked(&self, follower: BrokerId) {
+        self.blocked_ms
+            .lock()
+            .insert(follower, self.context.now_ms());
+    }
+
+    /// Whether `follower` stays out of the ISR although it has caught up: its disk has stopped it within
+    /// `replica.lag.time.max.ms` and is still full, so that it would soon leave again. It joins if the ISR needs it, or
+    /// if producers are refused here too.
     pub(super) fn is_short_of_room(&self, view: &PartitionView, follower: BrokerId) -> bool {
+        let was_blocked = || {
+            let since_ms = self.context.now_ms() - self.context.settings().replica_lag_time_max_ms;
+            self.blocked_ms.lock().get(&follower) > Some(&since_ms)
+        };
         !view.isr.contains(&follower)
-            && self.context.follower_disks.was_blocked(follower)
-            && min_isr(view).is_some_and(|min_isr| view.isr.len() >= min_isr)
-            && !is_internal(&self.topic_partition.topic)
+            && min_isr(view).is_some_and(|min_isr| can_do_without_follower(view.isr.len(), min_isr))
+            && was_blocked()
             && self.is_full_on(follower)
             && !self.log.is_disk_full()
     }

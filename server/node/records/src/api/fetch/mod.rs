@@ -172,7 +172,9 @@ fn note_disks(
     };
     let context = part.replicas.context();
     (context.follower_disks()).report(follower, shortages, || {
-        context.image().broker(follower).is_some() && is_broker(part, ctx)
+        follower != context.local_broker()
+            && context.image().broker(follower).is_some()
+            && is_broker(part, ctx)
     });
 }
 

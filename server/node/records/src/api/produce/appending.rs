@@ -60,7 +60,7 @@ struct Admitted {
 }
 
 /// An entry with its records that must not be handled on a network thread: the batch is costly to decompress, or its
-/// partition is locked by someone who waits for the disk.
+/// partition is locked by someone who waits for the disk, or has to wait for its followers.
 pub(super) struct Expensive(Admitted, Bytes);
 
 /// An entry with the outcome of its validation.
@@ -158,7 +158,7 @@ impl Appending {
 
     /// Checks and validates the batches of `request` that are not handled yet, without appending them; `None` when all
     /// are done. `effort` is the budget for decompression on this thread, and is reduced. Stops at a batch that would
-    /// exceed it, or whose partition is locked for long, and returns that batch.
+    /// exceed it, or whose partition is locked for long or too far ahead of its followers, and returns that batch.
     pub(super) fn check(
         &mut self,
         part: &RecordsPart,
@@ -187,7 +187,9 @@ impl Appending {
                 let sequenced = data.records.as_deref().and_then(Sequenced::of);
                 let entry = Entry { index, sequenced };
                 match self.admit(part, ctx, topic, data, entry) {
-                    Ok((entry, records)) if entry.partition.is_held_up() => {
+                    Ok((entry, records))
+                        if entry.partition.is_held_up() || entry.partition.is_too_far_ahead() =>
+                    {
                         return Some(Expensive(entry, records.clone()));
                     }
                     Ok((entry, records)) => {

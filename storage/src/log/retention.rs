@@ -196,9 +196,11 @@ impl Log {
             return Ok(0);
         }
         if count == all.len() {
-            match self.roll_for_deletion(&mut writer, config, now_ms) {
+            // Earlier segments can go without a new one, and make room for it.
+            let held_bytes = if count == 1 { self.size_in_bytes() } else { 0 };
+            match self.roll_for_deletion(&mut writer, config, now_ms, held_bytes) {
                 // The new segment's name is all that will tell where the log ends.
-                Ok(()) => MutexGuard::unlocked(&mut writer, || self.sync_dir())?,
+                Ok(_) => MutexGuard::unlocked(&mut writer, || self.sync_dir())?,
                 Err(error) if error.is_storage_full() && count > 1 => {
                     tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot delete the last segment yet");
                     count -= 1;
@@ -249,18 +251,18 @@ impl Log {
     }
 
     /// Begins a new segment so that all present ones can be deleted. On a full disk it does without `preallocate`, and
-    /// takes the reserve if the log has no other segment to free.
-    fn roll_for_deletion(
+    /// may take the reserve for the `held_bytes` that cannot be freed otherwise.
+    pub(super) fn roll_for_deletion(
         &self,
         writer: &mut Writer,
         config: &LogConfig,
         now_ms: i64,
-    ) -> Result<(), StorageError> {
+        held_bytes: u64,
+    ) -> Result<Arc<Segment>, StorageError> {
         let log_dir = &self.location().log_dir;
         let mut rolled = self.roll(writer, config, now_ms);
         if rolled.as_ref().is_err_and(StorageError::is_storage_full) {
-            let is_only_segment = self.segments.load().as_slice().len() == 1;
-            if is_only_segment && log_dir.release_reserve()? {
+            if log_dir.release_reserve(held_bytes)? {
                 tracing::warn!(topic_partition = %self.topic_partition, "the disk is full, using the reserved space to delete a segment");
             }
             let unreserved = LogConfig {
@@ -269,9 +271,7 @@ impl Log {
             };
             rolled = self.roll(writer, &unreserved, now_ms);
         }
-        rolled
-            .map(drop)
-            .inspect_err(|error| log_dir.note_error(error))
+        rolled.inspect_err(|error| log_dir.note_error(error))
     }
 
     /// Flushes the leader epochs if the log start offset is beyond the recovery point. Call it before the log start is

@@ -264,7 +264,19 @@ impl Log {
     /// Replaces the whole log by an empty one that starts and ends at `offset`. With `kept_at_ms` the old batches are
     /// kept as `.truncated` files.
     fn begin_anew(&self, offset: i64, kept_at_ms: Option<i64>) -> Result<(), StorageError> {
-        self.begin_anew_locked(&mut self.rewriting.lock(), offset, kept_at_ms)
+        let mut rewrites = self.rewriting.lock();
+        let begun = self.begin_anew_locked(&mut rewrites, offset, kept_at_ms);
+        let end = self.log_end_offset();
+        let is_full = begun.as_ref().is_err_and(StorageError::is_storage_full);
+        if !is_full || offset <= end || kept_at_ms.is_some() {
+            return begun;
+        }
+        // To empty the log at its end lowers no checkpoint, and frees the space that the rest needs.
+        let log_dir = &self.location().log_dir;
+        log_dir.note_shortage();
+        self.begin_anew_locked(&mut rewrites, end, None)?;
+        log_dir.unlink_deleted(i64::MAX);
+        self.begin_anew_locked(&mut rewrites, offset, None)
     }
 
     /// As [`Log::begin_anew`], for a caller that holds the rewriting lock.
@@ -331,7 +343,7 @@ impl Log {
     /// offset.
     fn discard_all_before_end(&self, writer: &mut Writer) -> Result<Arc<Segment>, StorageError> {
         let config = self.config.load_full();
-        let active = self.roll(writer, &config, 0)?;
+        let active = self.roll_for_deletion(writer, &config, 0, self.size_in_bytes())?;
         self.remove_failed_append(writer, &active)?;
         let discard = || {
             self.remove_snapshots(|_| true);

@@ -21,6 +21,8 @@ use crate::segment::Segment;
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
 const TRIAL_FILE: &str = ".trial";
+/// After a smaller deletion there would be no room to create the reserve again.
+const WORTH_THE_RESERVE_BYTES: u64 = 4 << 20;
 
 /// The state of a directory's free space, with copies of what each append reads.
 #[derive(Debug)]
@@ -115,8 +117,11 @@ impl LogDir {
     }
 
     /// Deletes the reserve of the metadata log if that lies in this directory, for a deletion that needs space before it
-    /// frees any. Says whether there was one. Its owner creates it again.
-    pub(crate) fn release_reserve(&self) -> Result<bool, StorageError> {
+    /// frees `bytes`. Says whether it did. Its owner creates it again.
+    pub(crate) fn release_reserve(&self, bytes: u64) -> Result<bool, StorageError> {
+        if bytes <= WORTH_THE_RESERVE_BYTES {
+            return Ok(false);
+        }
         let metadata_log = TopicPartition::new(CLUSTER_METADATA_TOPIC, 0).to_string();
         let path = self.path.join(metadata_log).join(RESERVE_FILE);
         let removed = if_found(fs::remove_file(&path));

@@ -249,3 +249,24 @@ fn a_truncation_needs_no_free_space() {
     assert_eq!(log.log_end_offset(), cut);
     append(&log, &batch(cut, 50)).expect("the cut has made room");
 }
+
+/// As on a follower that was behind when its leader deleted the records.
+#[test]
+fn a_log_starts_anew_behind_its_end_without_free_space() {
+    let Some(disk) = SmallDisk::mount() else {
+        return;
+    };
+    let (logs, name) = (disk.logs(), TopicPartition::new("t", 0));
+    let log = logs.get_or_create(&name, None, LogConfig::default(), NOW_MS);
+    let log = log.expect("created");
+    while log.size_in_bytes() < 500_000 {
+        append(&log, &batch(log.log_end_offset(), 50)).expect("there is space");
+    }
+    log.flush().expect("flushed");
+    logs.write_checkpoints().expect("written");
+    let _ = std::fs::write(disk.0.path().join("filler"), vec![1; 2 << 20]);
+    let start = log.log_end_offset() + 100;
+    log.truncate_fully_and_start_at(start).expect("emptied");
+    append(&log, &batch(start, 1)).expect("that has made room");
+    assert_eq!(read_all(&log, start), [(start, start.to_string())]);
+}

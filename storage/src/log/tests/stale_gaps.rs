@@ -45,7 +45,8 @@ fn assert_loss_is_noticed(fixture: &Fixture, log: Log) {
 
 #[test]
 fn every_truncation_trims_the_gaps() {
-    let truncations: [fn(&Log) -> Result<(), crate::errors::StorageError>; 5] = [
+    type Truncation = fn(&Log) -> Result<(), crate::errors::StorageError>;
+    let truncations: [Truncation; 5] = [
         |log| log.truncate_to(3),
         |log| log.set_aside_from(5, NOW_MS),
         |log| log.truncate_fully_and_start_at(0),

@@ -85,23 +85,59 @@ impl Group {
     }
 }
 
-/// Whether an operator may need these `records` of one request to free disk space: they delete a topic or records,
-/// change a setting such as the retention, or put a broker back into service.
+/// Whether an operator may need these `records` of one request to free disk space: they delete a topic,
+/// change the retention or the floor of free space, or put a broker back into service.
 fn is_way_out(records: &[MetadataRecord]) -> bool {
     use MetadataRecord::{
         BrokerRegistrationChange, Config, FenceBroker, RegisterBroker, RemoveTopic, Topic,
         UnfenceBroker,
     };
-    let helps = |record: &MetadataRecord| {
-        matches!(
-            record,
-            RemoveTopic(_)
-                | Config(_)
-                | RegisterBroker(_)
-                | BrokerRegistrationChange(_)
-                | FenceBroker(_)
-                | UnfenceBroker(_)
-        )
+    let helps = |record: &MetadataRecord| match record {
+        Config(config) => matches!(
+            config.name.trim_start_matches("log."),
+            "retention.ms" | "retention.bytes" | "dir.min.free.bytes"
+        ),
+        RemoveTopic(_)
+        | RegisterBroker(_)
+        | BrokerRegistrationChange(_)
+        | FenceBroker(_)
+        | UnfenceBroker(_) => true,
+        _ => false,
     };
     records.iter().any(helps) && !records.iter().any(|record| matches!(record, Topic(_)))
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_replication::cluster::records::{ConfigRecord, TopicRecord};
+
+    use super::*;
+
+    fn setting(name: &str) -> MetadataRecord {
+        MetadataRecord::from(ConfigRecord {
+            resource_type: 2,
+            resource_name: "orders".to_owned(),
+            name: name.to_owned(),
+            value: Some("0".to_owned()),
+        })
+    }
+
+    #[test]
+    fn only_settings_that_free_space_may_use_the_reserve() {
+        for name in [
+            "retention.ms",
+            "log.retention.bytes",
+            "log.dir.min.free.bytes",
+        ] {
+            assert!(is_way_out(&[setting(name)]), "{name}");
+        }
+        assert!(!is_way_out(&[setting(
+            "leader.replication.throttled.replicas"
+        )]));
+        let topic = TopicRecord {
+            name: "orders".to_owned(),
+            topic_id: uuid::Uuid::new_v4(),
+        };
+        assert!(!is_way_out(&[topic.into(), setting("retention.ms")]));
+    }
 }

@@ -2,8 +2,6 @@
 //!
 //! Apache Kafka takes a full directory for a failed one, and ends.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use compat_tests::cluster::{
     Cluster, ClusterOptions, FileSystem, Shape, SmallDisk, for_highwater_cluster,
@@ -248,23 +246,27 @@ fn a_flood_without_acknowledgements_of_followers_leaves_them_room_to_catch_up() 
     });
 }
 
+/// The follower stays in the ISR, and never copies the backlog.
 #[test]
-fn a_burst_that_fits_on_nearly_full_disks_is_not_refused() {
-    on_disks(ClusterOptions::new(), TMPFS, |cluster| {
+fn a_follower_that_hangs_stops_no_producer_on_small_disks() {
+    let options = ClusterOptions::new().with_controller_apart().with_network();
+    let options = options.set_on(1, "replica.lag.time.max.ms", 86_400_000);
+    on_disks(options, TMPFS, |cluster| {
         cluster.create_topic("orders", &[&ALL], &[]);
         let mut connection = cluster.connect(1).unwrap();
-        cluster.pause(3).unwrap();
-        for _ in 0..10 {
-            let reply = produce(
-                &mut connection,
-                "orders",
-                1,
-                Duration::from_millis(100),
-                large(),
-            );
+        cluster.network().unwrap().cut(1, 3);
+        let mut send = |batch| {
+            let reply = produce(&mut connection, "orders", 1, LONG, batch);
             assert_eq!(reply.error_code, code::NONE);
+            reply.base_offset
+        };
+        for _ in 0..10 {
+            send(large());
         }
-        cluster.resume(3).unwrap();
+        eventually(Cluster::PATIENCE, "a thousand batches are taken", || {
+            (0..20).find(|_| send(one("small")) >= 1000)
+        });
+        assert_eq!(cluster.partition(1, "orders", 0).unwrap().isr, ALL);
     });
 }
 

@@ -1,7 +1,7 @@
 //! What a broker knows about the disks of its followers, for [the rules of its leaders](crate::state::room).
 
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicI64, AtomicU64};
 
 use arc_swap::ArcSwap;
 use highwater_storage::BrokerId;
@@ -16,6 +16,8 @@ pub struct FollowerDisks {
     full: ArcSwap<BTreeMap<BrokerId, Shortages>>,
     /// The sum of all partitions' backlogs.
     pub(super) backlog_bytes: AtomicU64,
+    /// Until when no producer waits for that backlog, because a follower has not copied anything during a wait.
+    pub(super) no_wait_until_ms: AtomicI64,
 }
 
 impl FollowerDisks {

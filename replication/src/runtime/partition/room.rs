@@ -3,13 +3,18 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use highwater_storage::{AppendError, BrokerId, StorageError};
 use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use super::role::Partition;
 use super::view::{PartitionView, RoleView};
 use crate::state::room::{can_do_without_follower, check_followers, is_backlog_too_large};
+
+/// How long a batch waits for followers whose backlog might not fit on their disks.
+const BACKLOG_WAIT: Duration = Duration::from_secs(1);
 
 impl Partition {
     /// Fails, as a full disk does, if the followers could not copy more records of producers.
@@ -26,25 +31,41 @@ impl Partition {
     }
 
     /// Whether this leader's followers are behind, on a disk that might not hold all that they have yet to copy. A
-    /// producer should then await [`until_copied`](Self::until_copied) for a while.
+    /// producer should then await [`until_copied`](Self::until_copied).
     #[doc(hidden)]
     pub fn is_too_far_ahead(&self) -> bool {
-        let backlog_bytes = self.context.follower_disks.backlog_bytes.load(Relaxed);
+        let disks = &self.context.follower_disks;
+        let backlog_bytes = disks.backlog_bytes.load(Relaxed);
         backlog_bytes > 0
             && is_backlog_too_large(backlog_bytes, self.log.space_for_followers())
             && self.backlog.lock().bytes() > 0
+            && self.context.now_ms() >= disks.no_wait_until_ms.load(Relaxed)
     }
 
-    /// Waits until the followers have the present records, or the role or the ISR changes. Returns at once unless this
-    /// leader [is too far ahead](Self::is_too_far_ahead).
+    /// Waits until the followers have the present records, or the role or the ISR changes, but at most a second. Returns
+    /// at once unless this leader [is too far ahead](Self::is_too_far_ahead).
     #[doc(hidden)]
     pub async fn until_copied(&self) {
-        if self.is_too_far_ahead() {
-            let (copied, end) = (Arc::new(Notify::new()), self.log.log_end_offset());
-            let _registration = self.high_watermark_watch.register(end, Arc::clone(&copied));
-            if self.is_too_far_ahead() && self.log.high_watermark() < end {
-                copied.notified().await;
-            }
+        if !self.is_too_far_ahead() {
+            return;
+        }
+        let (copied, end) = (Arc::new(Notify::new()), self.log.log_end_offset());
+        let _registration = self.high_watermark_watch.register(end, Arc::clone(&copied));
+        let before = self.log.high_watermark();
+        if self.is_too_far_ahead()
+            && before < end
+            && timeout(BACKLOG_WAIT, copied.notified()).await.is_err()
+            && self.log.high_watermark() == before
+        {
+            // A follower hangs. The waits of a connection's requests would add up until it has left the ISR.
+            let until_ms = self
+                .context
+                .now_ms()
+                .saturating_add(self.context.settings().replica_lag_time_max_ms);
+            self.context
+                .follower_disks
+                .no_wait_until_ms
+                .store(until_ms, Relaxed);
         }
     }
 

@@ -65,8 +65,6 @@ const PARKED_ENTRY_BYTES: usize = 256;
 /// How long a request waits for an unknown topic. The client may have learned of the topic from a broker whose metadata
 /// is slightly ahead of this one's.
 const METADATA_LAG: Duration = Duration::from_millis(100);
-/// How long a request waits for followers whose backlog might not fit on their disks, unless its timeout is shorter.
-const BACKLOG_WAIT_MS: i32 = 1000;
 
 /// Decodes and handles the body of a Produce request.
 ///
@@ -165,14 +163,10 @@ async fn finish(
     mut appending: Appending,
     mut next: Option<Expensive>,
 ) -> Reply {
-    let mut deadline = None;
     while let Some(expensive) = next {
         ctx.session
             .parks(running_bytes(request, appending.record_errors));
-        let wait_ms = request.timeout_ms.min(BACKLOG_WAIT_MS);
-        let deadline = *deadline.get_or_insert_with(|| deadline_after(wait_ms));
-        // Afterwards the batch is appended either way, so that a follower that hangs stops no producer.
-        let _ = tokio::time::timeout_at(deadline, expensive.partition().until_copied()).await;
+        expensive.partition().until_copied().await;
         expensive.partition().until_free().await;
         let jobs = if expensive.is_extreme() {
             &part.inflating_extreme

@@ -166,7 +166,7 @@ impl Log {
     /// Deletes segments from the oldest on, while `goes(segment, its end offset)` holds and the segment lies entirely
     /// below the high watermark. Returns how many were deleted. An empty segment holds back no later one. If all
     /// segments go, a new one is rolled first. The files are unlinked after `delay_ms`.
-    fn delete_segments(
+    pub(super) fn delete_segments(
         &self,
         config: &LogConfig,
         now_ms: i64,

@@ -264,19 +264,24 @@ impl Log {
     /// Replaces the whole log by an empty one that starts and ends at `offset`. With `kept_at_ms` the old batches are
     /// kept as `.truncated` files.
     fn begin_anew(&self, offset: i64, kept_at_ms: Option<i64>) -> Result<(), StorageError> {
-        let mut rewrites = self.rewriting.lock();
-        let begun = self.begin_anew_locked(&mut rewrites, offset, kept_at_ms);
+        let begin_at =
+            |offset| self.begin_anew_locked(&mut self.rewriting.lock(), offset, kept_at_ms);
+        let begun = begin_at(offset);
         let end = self.log_end_offset();
         let is_full = begun.as_ref().is_err_and(StorageError::is_storage_full);
         if !is_full || offset <= end || kept_at_ms.is_some() {
             return begun;
         }
-        // To empty the log at its end lowers no checkpoint, and frees the space that the rest needs.
+        // Each step frees space for the next. The first needs no new file, and the second lowers no checkpoint.
         let log_dir = &self.location().log_dir;
         log_dir.note_shortage();
-        self.begin_anew_locked(&mut rewrites, end, None)?;
+        self.delete_segments(&self.config.load_full(), 0, 0, |_, end_offset| {
+            end_offset < end
+        })?;
         log_dir.unlink_deleted(i64::MAX);
-        self.begin_anew_locked(&mut rewrites, offset, None)
+        begin_at(end)?;
+        log_dir.unlink_deleted(i64::MAX);
+        begin_at(offset)
     }
 
     /// As [`Log::begin_anew`], for a caller that holds the rewriting lock.

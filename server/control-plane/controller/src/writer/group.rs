@@ -95,7 +95,7 @@ fn is_way_out(records: &[MetadataRecord]) -> bool {
     let helps = |record: &MetadataRecord| match record {
         Config(config) => matches!(
             config.name.trim_start_matches("log."),
-            "retention.ms" | "retention.bytes" | "dir.min.free.bytes"
+            "retention.ms" | "retention.bytes" | "cleanup.policy" | "dir.min.free.bytes"
         ),
         RemoveTopic(_)
         | RegisterBroker(_)

@@ -2,6 +2,8 @@
 //!
 //! Apache Kafka takes a full directory for a failed one, and ends.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use compat_tests::cluster::{
     Cluster, ClusterOptions, FileSystem, Shape, SmallDisk, for_highwater_cluster,
@@ -267,6 +269,31 @@ fn a_follower_that_hangs_stops_no_producer_on_small_disks() {
             (0..20).find(|_| send(one("small")) >= 1000)
         });
         assert_eq!(cluster.partition(1, "orders", 0).unwrap().isr, ALL);
+    });
+}
+
+#[test]
+fn a_full_leader_hands_over_only_when_its_followers_have_caught_up() {
+    let options = ClusterOptions::new().with_controller_apart().with_network();
+    let options = options.set_on(1, "replica.lag.time.max.ms", 86_400_000);
+    on_disks(options, TMPFS, |cluster| {
+        cluster.create_topic("orders", &[&[1, 2]], &[]);
+        let mut connection = cluster.connect(1).unwrap();
+        cluster.network().unwrap().cut(1, 2);
+        cluster.disk(1).unwrap().leave_free(7).unwrap();
+        let taken = std::iter::repeat_with(|| produce(&mut connection, "orders", 1, LONG, large()))
+            .take_while(|reply| reply.error_code == code::NONE)
+            .count();
+        // The controller would elect the follower within this time.
+        std::thread::sleep(Duration::from_secs(5));
+        cluster.network().unwrap().heal();
+        cluster.wait_for_partition("orders", 0, "2 leads", |view| view.leader == 2);
+        let end = eventually(Cluster::PATIENCE, "2 answers", || {
+            let (error_code, end) = offset_at(&mut cluster.connect(2).unwrap(), "orders", LATEST);
+            (error_code == code::NONE).then_some(end)
+        });
+        assert!(taken > 0);
+        assert_eq!(end, taken as i64);
     });
 }
 

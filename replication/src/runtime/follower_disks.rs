@@ -1,7 +1,7 @@
 //! What a broker knows about the disks of its followers, for [the rules of its leaders](crate::state::room).
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicI64, AtomicU64};
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 
 use arc_swap::ArcSwap;
 use highwater_storage::BrokerId;
@@ -16,8 +16,9 @@ pub struct FollowerDisks {
     full: ArcSwap<BTreeMap<BrokerId, Shortages>>,
     /// The sum of all partitions' backlogs.
     pub(super) backlog_bytes: AtomicU64,
-    /// Until when no producer waits for that backlog, because a follower has not copied anything during a wait.
-    pub(super) no_wait_until_ms: AtomicI64,
+    /// How many of them have not moved since a producer waited in vain. While there is one, no producer waits: the
+    /// waits of a connection's requests would add up until the follower that hangs has left the ISR.
+    pub(super) stalled_backlogs: AtomicUsize,
 }
 
 impl FollowerDisks {

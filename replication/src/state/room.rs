@@ -53,6 +53,7 @@ pub(crate) struct Backlog {
     high_watermark: i64,
     log_end_offset: i64,
     followers: usize,
+    is_stalled: bool,
 }
 
 impl Backlog {
@@ -72,7 +73,20 @@ impl Backlog {
             high_watermark: log.high_watermark,
             log_end_offset: log.log_end_offset,
             followers,
+            is_stalled: self.is_stalled && is_behind && log.high_watermark == self.high_watermark,
         };
+    }
+
+    /// Notes that a wait which began at `high_watermark` has run out. Says whether that has stalled the backlog.
+    pub(crate) fn stall(&mut self, high_watermark: i64) -> bool {
+        let stalls = !self.is_stalled && self.bytes() > 0 && self.high_watermark == high_watermark;
+        self.is_stalled |= stalls;
+        stalls
+    }
+
+    /// Whether the high watermark has stood still since a producer began to wait in vain.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.is_stalled
     }
 
     /// For all followers together.
@@ -120,6 +134,26 @@ mod tests {
             };
             backlog.update(appended, log, followers);
             assert_eq!(backlog.bytes(), bytes, "{log:?}");
+        }
+    }
+
+    #[test]
+    fn a_backlog_is_stalled_until_it_moves_or_has_no_followers() {
+        let at = |high_watermark| LogOffsets {
+            log_start_offset: 0,
+            high_watermark,
+            log_end_offset: 10,
+        };
+        for (high_watermark, followers, stays) in [(2, 2, true), (3, 2, false), (2, 0, false)] {
+            let mut backlog = Backlog::default();
+            assert!(!backlog.stall(0));
+            backlog.update(1000, at(2), 2);
+            assert_eq!(
+                [1, 2, 2].map(|began| backlog.stall(began)),
+                [false, true, false]
+            );
+            backlog.update(0, at(high_watermark), followers);
+            assert_eq!(backlog.is_stalled(), stays);
         }
     }
 

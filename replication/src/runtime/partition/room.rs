@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use super::role::Partition;
 use super::view::{PartitionView, RoleView};
+use crate::cluster::topic_name::is_internal;
 use crate::state::room::{can_do_without_follower, check_followers, is_backlog_too_large};
 
 /// How long a batch waits for followers whose backlog might not fit on their disks.
@@ -39,7 +40,7 @@ impl Partition {
         backlog_bytes > 0
             && is_backlog_too_large(backlog_bytes, self.log.space_for_followers())
             && self.backlog.lock().bytes() > 0
-            && self.context.now_ms() >= disks.no_wait_until_ms.load(Relaxed)
+            && disks.stalled_backlogs.load(Relaxed) == 0
     }
 
     /// Waits until the followers have the present records, or the role or the ISR changes, but at most a second. Returns
@@ -55,18 +56,18 @@ impl Partition {
         if self.is_too_far_ahead()
             && before < end
             && timeout(BACKLOG_WAIT, copied.notified()).await.is_err()
-            && self.log.high_watermark() == before
         {
-            // A follower hangs. The waits of a connection's requests would add up until it has left the ISR.
-            let until_ms = self
-                .context
-                .now_ms()
-                .saturating_add(self.context.settings().replica_lag_time_max_ms);
-            self.context
-                .follower_disks
-                .no_wait_until_ms
-                .store(until_ms, Relaxed);
+            let mut backlog = self.backlog.lock();
+            if backlog.stall(before) {
+                let stalled = &self.context.follower_disks.stalled_backlogs;
+                stalled.fetch_add(1, Relaxed);
+            }
         }
+    }
+
+    /// Whether followers have yet to copy records, which may have been acknowledged. Coordinators wait for theirs.
+    pub(crate) fn has_backlog_of_producers(&self) -> bool {
+        self.backlog.lock().bytes() > 0 && !is_internal(&self.topic_partition.topic)
     }
 
     /// Notes that `follower` has said that it cannot append.
@@ -110,8 +111,12 @@ impl Partition {
         } else {
             0
         };
-        let before = backlog.bytes();
+        let (before, was_stalled) = (backlog.bytes(), backlog.is_stalled());
         backlog.update(appended, self.offsets(), followers);
+        if was_stalled && !backlog.is_stalled() {
+            let stalled = &self.context.follower_disks.stalled_backlogs;
+            stalled.fetch_sub(1, Relaxed);
+        }
         if backlog.bytes() != before {
             let total = &self.context.follower_disks.backlog_bytes;
             total.fetch_add(backlog.bytes().wrapping_sub(before), Relaxed);

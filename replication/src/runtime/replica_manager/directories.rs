@@ -10,7 +10,7 @@
 //! turn, and the broker would keep leading with stale metadata.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use highwater_host::task;
@@ -238,18 +238,40 @@ impl ReplicaManager {
     /// has a change reported to the controller. To be called about once a second. Blocks.
     pub fn look_for_space(&self) {
         self.logs.look_at_space();
-        let now = self.shortages();
+        let before = self.last_shortages.lock().clone();
+        // The controller replaces a full leader. Its successor must first have the records that `acks=1` has acknowledged.
+        let now = self.shortages_with(|path, id| {
+            let is_ahead = |partition: &Partition| {
+                partition.log().log_dir() == path && partition.has_backlog_of_producers()
+            };
+            before.is_full(id) || self.partitions_where(is_ahead).is_empty()
+        });
         if std::mem::replace(&mut *self.last_shortages.lock(), now.clone()) != now {
             self.leaderless.due.notify_one();
         }
     }
 
-    /// The log directories that are short of space, for heartbeats and fetches. Does not touch the disk.
+    /// The log directories that are short of space. Does not touch the disk.
     #[doc(hidden)]
     pub fn shortages(&self) -> Shortages {
+        self.shortages_with(|_, _| true)
+    }
+
+    /// The same for heartbeats, where a full directory counts as low until its followers have caught up.
+    #[doc(hidden)]
+    pub fn shortages_for_controller(&self) -> Shortages {
+        self.shortages_with(|_, id| self.last_shortages.lock().is_full(id))
+    }
+
+    fn shortages_with(&self, may_be_full: impl Fn(&Path, Uuid) -> bool) -> Shortages {
         let ids = self.directory_ids.get();
         let short = self.logs.rooms().filter(|(_, room)| *room != Room::Ample);
-        (short.filter_map(|(path, room)| Some((*ids?.get(path)?, room)))).collect()
+        let reported = short.filter_map(|(path, room)| {
+            let id = *ids?.get(path)?;
+            let is_full = room == Room::Full && may_be_full(path, id);
+            Some((id, if is_full { Room::Full } else { Room::Low }))
+        });
+        reported.collect()
     }
 
     /// One tick of the disk watchdog, which the caller runs at a fixed interval. A log directory

@@ -96,7 +96,7 @@ pub struct ReplicaManager {
     move_started: Notify,
     failed: FailedLogs,
     leaderless: Leaderless,
-    /// The log directories that were short of space at the last look.
+    /// The log directories that were short of space at the last look, as the controller is told.
     last_shortages: Mutex<Shortages>,
 }
 

@@ -270,8 +270,8 @@ impl BrokerLifecycle {
                         gives_way = (gives_way && is_behind())
                             || self.replicas.get().is_some_and(|it| it.wants_fence());
                         let (log_ends, intact) = self.log_ends().unzip();
-                        let shortages =
-                            (self.replicas.get()).map(|replicas| replicas.shortages().encode());
+                        let shortages = (self.replicas.get())
+                            .map(|replicas| replicas.shortages_for_controller().encode());
                         let request = BrokerHeartbeatRequest {
                             broker_id: id,
                             broker_epoch,

@@ -65,9 +65,12 @@ impl Partition {
         }
     }
 
-    /// Whether followers have yet to copy records, which may have been acknowledged. Coordinators wait for theirs.
+    /// Whether followers have yet to copy records, which may have been acknowledged. Coordinators wait for theirs, and
+    /// after a failed flush the high watermark does not tell.
     pub(crate) fn has_backlog_of_producers(&self) -> bool {
-        self.backlog.lock().bytes() > 0 && !is_internal(&self.topic_partition.topic)
+        self.backlog.lock().bytes() > 0
+            && !is_internal(&self.topic_partition.topic)
+            && self.flush_error().is_none()
     }
 
     /// Notes that `follower` has said that it cannot append.

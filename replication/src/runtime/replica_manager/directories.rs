@@ -238,13 +238,12 @@ impl ReplicaManager {
     /// has a change reported to the controller. To be called about once a second. Blocks.
     pub fn look_for_space(&self) {
         self.logs.look_at_space();
-        let before = self.last_shortages.lock().clone();
         // The controller replaces a full leader. Its successor must first have the records that `acks=1` has acknowledged.
-        let now = self.shortages_with(|path, id| {
+        let now = self.shortages_with(|path, _| {
             let is_ahead = |partition: &Partition| {
                 partition.log().log_dir() == path && partition.has_backlog_of_producers()
             };
-            before.is_full(id) || self.partitions_where(is_ahead).is_empty()
+            self.partitions_where(is_ahead).is_empty()
         });
         if std::mem::replace(&mut *self.last_shortages.lock(), now.clone()) != now {
             self.leaderless.due.notify_one();

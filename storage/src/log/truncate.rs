@@ -279,6 +279,7 @@ impl Log {
             end_offset < end
         })?;
         log_dir.unlink_deleted(i64::MAX);
+        self.flush_owed_epochs();
         begin_at(end)?;
         log_dir.unlink_deleted(i64::MAX);
         begin_at(offset)

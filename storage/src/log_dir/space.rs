@@ -16,13 +16,11 @@ use super::LogDir;
 use crate::errors::{StorageError, if_found};
 use crate::free_space::{Appender, Floor, FreeSpace, NoSpace};
 use crate::log_config::LogConfig;
-use crate::log_manager::RESERVE_FILE;
+use crate::log_manager::{RESERVE_BYTES, RESERVE_FILE};
 use crate::segment::Segment;
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
 const TRIAL_FILE: &str = ".trial";
-/// After a smaller deletion there would be no room to create the reserve again.
-const WORTH_THE_RESERVE_BYTES: u64 = 4 << 20;
 
 /// The state of a directory's free space, with copies of what each append reads.
 #[derive(Debug)]
@@ -117,9 +115,9 @@ impl LogDir {
     }
 
     /// Deletes the reserve of the metadata log if that lies in this directory, for a deletion that needs space before it
-    /// frees `bytes`. Says whether it did. Its owner creates it again.
+    /// frees `bytes`, which must be more. Says whether it did. Its owner creates it again.
     pub(crate) fn release_reserve(&self, bytes: u64) -> Result<bool, StorageError> {
-        if bytes <= WORTH_THE_RESERVE_BYTES {
+        if bytes <= RESERVE_BYTES as u64 {
             return Ok(false);
         }
         let metadata_log = TopicPartition::new(CLUSTER_METADATA_TOPIC, 0).to_string();

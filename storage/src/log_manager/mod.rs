@@ -51,9 +51,9 @@ use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use cleaner::Passes;
-#[doc(hidden)]
-pub use contents::RESERVE_FILE;
 pub use contents::{QUORUM_LOG, QUORUM_LOG_HEADER_BYTES};
+#[doc(hidden)]
+pub use contents::{RESERVE_BYTES, RESERVE_FILE};
 use deletion::PendingRemoval;
 use folders::{MoveFolder, is_present};
 pub use folders::{check_link, is_same_dir};

@@ -12,10 +12,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use highwater_host::fs;
 use highwater_metadata::MetadataError;
 use highwater_storage::StorageError;
+pub(super) use highwater_storage::log_manager::RESERVE_BYTES;
 use highwater_storage::log_manager::RESERVE_FILE as FILE_NAME;
 
-/// Space for the new leader epochs of 10,000 partitions, or the deletion of as many topics.
-pub(super) const RESERVE_BYTES: usize = 1 << 20;
 /// The reserve is made only where more than this is free.
 pub(super) const AMPLE_BYTES: u64 = 4 * RESERVE_BYTES as u64;
 

@@ -86,7 +86,7 @@ impl Group {
 }
 
 /// Whether an operator may need these `records` of one request to free disk space: they delete a topic,
-/// change the retention or the floor of free space, or put a broker back into service.
+/// change the retention, the cleanup policy or the floor of free space, or put a broker back into service.
 fn is_way_out(records: &[MetadataRecord]) -> bool {
     use MetadataRecord::{
         BrokerRegistrationChange, Config, FenceBroker, RegisterBroker, RemoveTopic, Topic,

@@ -1,5 +1,6 @@
 //! Looks up aborted transactions in the indexes of a log's segments, for a fetch and for compaction.
 
+use std::collections::HashMap;
 use std::io;
 use std::ops::Range;
 
@@ -59,7 +60,20 @@ pub(super) fn find_aborted(
         }
         brief_entries = brief_entries.saturating_sub(count);
     }
+    begin_behind_earlier_markers(&mut found);
     Ok((found, offsets.end))
+}
+
+/// Lets each of `txns` begin behind its producer's previous marker. One that began in a hole may otherwise span a
+/// [stand-in marker](super::lost_markers), which readers would take for its end.
+fn begin_behind_earlier_markers(txns: &mut [AbortedTxn]) {
+    let mut markers = HashMap::new();
+    for txn in txns {
+        let earlier = markers.insert(txn.producer_id, txn.last_offset);
+        if let Some(marker) = earlier.filter(|marker| *marker < txn.last_offset) {
+            txn.first_offset = txn.first_offset.max(marker + 1);
+        }
+    }
 }
 
 /// The aborted transactions around the position of a walk through a log: the next [`WINDOW_MARKERS`], and those that

@@ -118,6 +118,27 @@ fn a_transaction_that_goes_on_behind_the_hole_is_decided_by_its_own_marker() {
 }
 
 #[test]
+fn a_stand_in_does_not_end_the_aborted_transaction_that_began_in_its_hole() {
+    let (fixture, middle) = three_segments([
+        &|log| _ = put(log, (1, 0), 0, 0),
+        &|log| {
+            end(log, (1, 0), COMMIT, 1).unwrap();
+            put(log, (1, 0), 1, 1);
+        },
+        &|log| {
+            put(log, (1, 0), 2, 2);
+            end(log, (1, 0), ABORT, 1).unwrap();
+        },
+    ]);
+    lose(&fixture, middle);
+    let log = fixture.open();
+    assert_eq!(committed(&log), [0; 0]);
+    roll(&log);
+    assert!(pass(&log, NOW_MS));
+    assert_eq!(committed(&log), [0; 0]);
+}
+
+#[test]
 fn an_abort_that_lay_wholly_in_the_hole_hides_no_later_commit() {
     let (fixture, middle) = three_segments([
         &|log| {

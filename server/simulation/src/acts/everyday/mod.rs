@@ -64,6 +64,8 @@ impl Event {
                 "metadata.log.max.record.bytes.between.snapshots",
                 catch_up::MISSED_BYTES.to_string(),
             )],
+            // The nearly full disk of this event would be below the floor, and stop the bystander.
+            Self::Truncation => vec![("log.dir.min.free.bytes", "0".to_owned())],
             Self::FullDisks | Self::LastByte => full_disks::settings(),
             _ => Vec::new(),
         }

@@ -7,6 +7,7 @@ use std::process::Command;
 use highwater_host::held_port::HeldPort;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
+use test_kit::wait::until_ok;
 
 use super::child::{RunToEnd as _, Running, program};
 use super::process::{highwater, reserve_ports, stderr, tool, until_printed};
@@ -87,6 +88,15 @@ fn assert_says(text: &str, words: &str) {
 fn dedicated_controllers_outlive_all_brokers() {
     let site = Site::new();
     let mut cluster = site.start("--controllers 3 --topic orders");
+    // The topic may have been created while a broker was still fenced.
+    until_ok("all replicas are in sync", || {
+        let address = site.first.to_string();
+        let behind = tool(
+            &address,
+            "topics describe orders --under-replicated-partitions",
+        )?;
+        behind.is_empty().then_some(()).ok_or(behind)
+    });
     site.kill(&mut cluster, "broker-1");
     let report = site.kill(&mut cluster, "broker-2");
     assert_says(&report, "1 of 3 brokers and 3 of 3 controllers");

@@ -19,7 +19,7 @@ use bytes::{Bytes, BytesMut};
 use highwater_client::{Backoff, Client, ClientConfig};
 use highwater_controller::{QuorumView, Reserve, VOTERS_TAG, VoterSet};
 use highwater_error_code::missing_cluster_action;
-use highwater_host::clock::now_ms;
+use highwater_host::clock::{self, Instant, now_ms};
 use highwater_host::task;
 use highwater_metadata::{
     MetadataError, MetadataPublisher, MetadataReplica, RECOVERY_HINT, SnapshotId,
@@ -42,6 +42,8 @@ pub use highwater_config::settings::ObserverSettings;
 const MAX_WAIT_MS: i32 = 500;
 /// The backoff after what a moment does not mend: a full disk, a log or snapshot that does not parse, a wrong cluster.
 const FAILURE_BACKOFF: Duration = Duration::from_secs(1);
+/// The pause before the reserve file is created or checked, so that it does not hold up the start.
+const RESERVE_PAUSE: Duration = Duration::from_secs(1);
 /// The largest snapshot that is taken.
 const MAX_SNAPSHOT_BYTES: i64 = 4 << 30;
 
@@ -118,6 +120,7 @@ struct Observer {
     replica: MetadataReplica,
     /// Without it, a broker whose last byte is taken could learn of no deletion and no new leader.
     reserve: Reserve,
+    reserve_due: Instant,
     publisher: Arc<MetadataPublisher>,
     /// Where the rest of the node learns who leads.
     view: Arc<QuorumView>,
@@ -159,6 +162,7 @@ impl Observer {
             },
             settings,
             reserve: Reserve::new(replica.dir()),
+            reserve_due: clock::now() + RESERVE_PAUSE,
             replica,
             publisher,
             view,
@@ -403,7 +407,10 @@ impl Observer {
         }
         self.view.on_leader_heard();
         self.snapshot_if_due();
-        self.reserve.hold();
+        if clock::now() >= self.reserve_due {
+            self.reserve.hold();
+            self.reserve_due = clock::now() + RESERVE_PAUSE;
+        }
         Ok(())
     }
 

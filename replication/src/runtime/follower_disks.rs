@@ -1,4 +1,4 @@
-//! What a broker knows about the disks of its followers, for [the rules of its leaders](crate::state::room).
+//! What a broker knows about the disks of its followers, for the rules in `state::room`.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize};

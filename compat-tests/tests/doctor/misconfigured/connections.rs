@@ -6,7 +6,7 @@ use compat_tests::security::stores::path;
 use compat_tests::security::{Access, Login, Mechanism, Tls};
 use tempfile::NamedTempFile;
 
-use super::{REPLICAS, client, run, wait_for_line};
+use super::{REPLICAS, authority, client, run, wait_for_line};
 use crate::quiet::wait_for_facts;
 use crate::support::{Running, librdkafka, with_doctor};
 
@@ -56,9 +56,7 @@ fn properties(user: &str) -> NamedTempFile {
 /// The arguments of a producer that logs in.
 fn alice() -> String {
     format!(
-        "good orders security.protocol=SASL_SSL ssl.ca.location={} sasl.mechanism=PLAIN sasl.username=alice \
-         sasl.password={PASSWORD}",
-        path("ca.crt")
+        "good orders security.protocol=SASL_SSL sasl.mechanism=PLAIN sasl.username=alice sasl.password={PASSWORD}"
     )
 }
 
@@ -136,6 +134,7 @@ fn the_masks_of_hidden_clients_agree_between_brokers() {
         let mut command = librdkafka("quiet.py");
         command.args([&cluster.bootstrap(), "audited", "audited"]);
         command.args(login.split_whitespace().filter(|word| word.contains('=')));
+        command.arg(authority());
         let _running = Running::start(command);
         let of_bob = doctor.with(&["-F", bob]);
         wait_for_facts(&of_bob, "audited", "in group \\\"audited\\\": started", 1);

@@ -8,7 +8,9 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use highwater_host::clock::{self, Instant};
 use highwater_host::fs;
 use highwater_metadata::MetadataError;
 use highwater_storage::StorageError;
@@ -45,6 +47,12 @@ pub struct Reserve {
 }
 
 impl Reserve {
+    /// The pause before the file is created or tried again, so that the start or the deletion that needs the space can
+    /// finish first.
+    pub const PAUSE: Duration = Duration::from_secs(1);
+    /// How often a file that exists is looked for.
+    const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
     /// The reserve in `metadata_dir`: a file that sets space aside for a full disk. This finds an existing file, but
     /// creates none: [`Self::hold`] does.
     pub fn new(metadata_dir: &Path) -> Self {
@@ -112,6 +120,17 @@ impl Reserve {
     fn has_free_space(&self) -> bool {
         let dir = self.path.parent().unwrap_or(&self.path);
         fs::writable_space(dir).is_ok_and(|space| space.usable_bytes > AMPLE_BYTES)
+    }
+
+    /// Calls [`hold`](Self::hold), and returns when to do that again.
+    pub fn keep(&mut self) -> Instant {
+        self.hold();
+        clock::now()
+            + if self.is_held() {
+                Self::CHECK_INTERVAL
+            } else {
+                Self::PAUSE
+            }
     }
 
     /// Creates the reserve file if it is missing and the disk has ample space. A failure is only logged, as the caller

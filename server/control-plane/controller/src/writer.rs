@@ -45,11 +45,6 @@ use crate::quorum_view::{ControllerNode, QuorumView};
 const MAX_GROUP: usize = 256;
 /// A group takes no further request once its batches have this size.
 const MAX_GROUP_BYTES: usize = 1 << 20;
-/// The pause before the reserve file is created or tried again, so that the start or the deletion that needs the space
-/// can finish first.
-const RESERVE_PAUSE: Duration = Duration::from_secs(1);
-/// How often the controller checks that the reserve is still there.
-const RESERVE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a controller whose disk is full waits before it tries again to begin its epoch.
 const FULL_DISK_BACKOFF: Duration = Duration::from_secs(1);
 /// How soon a lease that was found expired is looked at again.
@@ -109,7 +104,7 @@ impl Writer {
         mut requests: mpsc::Receiver<Box<dyn ChangeRequest>>,
         mut events: mpsc::UnboundedReceiver<QuorumEvent>,
     ) {
-        let mut reserve_due = clock::now() + RESERVE_PAUSE;
+        let mut reserve_due = clock::now() + crate::Reserve::PAUSE;
         self.state.leaderless_since = Some(clock::now());
         let mut received = Vec::with_capacity(MAX_GROUP);
         loop {
@@ -141,8 +136,7 @@ impl Writer {
                 }
                 () = sleep_until_due(gives_up_at) => self.give_up(),
                 () = tokio::time::sleep_until(reserve_due) => {
-                    let is_held = self.quorum.disk_space().hold_reserve();
-                    reserve_due = clock::now() + if is_held { RESERVE_CHECK_INTERVAL } else { RESERVE_PAUSE };
+                    reserve_due = self.quorum.disk_space().hold_reserve();
                 }
                 () = tokio::time::sleep(STOP_TIMEOUT), if is_waiting && self.state.is_stopping => {
                     tracing::info!(

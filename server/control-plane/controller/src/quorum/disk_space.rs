@@ -5,6 +5,7 @@ pub(super) mod tests;
 
 use std::sync::Arc;
 
+use highwater_host::clock::Instant;
 use highwater_host::fs;
 use highwater_metadata::MetadataError;
 use highwater_storage::Log;
@@ -80,10 +81,8 @@ impl DiskSpace {
     }
 
     /// Creates the [`Reserve`] file, which sets space aside for a full disk, if it is missing and the disk has ample
-    /// space. Returns whether it exists now.
-    pub(crate) fn hold_reserve(&self) -> bool {
-        let mut reserve = self.reserve.lock();
-        reserve.hold();
-        reserve.is_held()
+    /// space. Returns when to call this again.
+    pub(crate) fn hold_reserve(&self) -> Instant {
+        self.reserve.lock().keep()
     }
 }

@@ -42,8 +42,6 @@ pub use highwater_config::settings::ObserverSettings;
 const MAX_WAIT_MS: i32 = 500;
 /// The backoff after what a moment does not mend: a full disk, a log or snapshot that does not parse, a wrong cluster.
 const FAILURE_BACKOFF: Duration = Duration::from_secs(1);
-/// The pause before the reserve file is created or checked, so that it does not hold up the start.
-const RESERVE_PAUSE: Duration = Duration::from_secs(1);
 /// The largest snapshot that is taken.
 const MAX_SNAPSHOT_BYTES: i64 = 4 << 30;
 
@@ -162,7 +160,7 @@ impl Observer {
             },
             settings,
             reserve: Reserve::new(replica.dir()),
-            reserve_due: clock::now() + RESERVE_PAUSE,
+            reserve_due: clock::now() + Reserve::PAUSE,
             replica,
             publisher,
             view,
@@ -408,8 +406,7 @@ impl Observer {
         self.view.on_leader_heard();
         self.snapshot_if_due();
         if clock::now() >= self.reserve_due {
-            self.reserve.hold();
-            self.reserve_due = clock::now() + RESERVE_PAUSE;
+            self.reserve_due = self.reserve.keep();
         }
         Ok(())
     }

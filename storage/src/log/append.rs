@@ -264,7 +264,7 @@ impl Log {
     /// floor of free space. Does not touch the disk.
     #[doc(hidden)]
     pub fn space_for_followers(&self) -> u64 {
-        self.location.load().log_dir.left_for(Appender::Follower)
+        self.location.load().log_dir.left_for_followers()
     }
 
     /// Whether this log's disk is at its floor of free space, or a write has found it full. Does not touch the disk.

@@ -146,11 +146,12 @@ impl LogDir {
 
     /// The free bytes above the mark of `appender`, by the last measurement; `u64::MAX` if there is no floor.
     pub(crate) fn left_for(&self, appender: Appender) -> u64 {
-        match appender {
-            // Each append of a leader asks for this.
-            Appender::Follower => self.space.left_for_followers.load(Relaxed),
-            _ => self.space.state.lock().left_for(appender),
-        }
+        self.space.state.lock().left_for(appender)
+    }
+
+    /// The same for followers, without a lock: each append of a leader asks for it.
+    pub(crate) fn left_for_followers(&self) -> u64 {
+        self.space.left_for_followers.load(Relaxed)
     }
 
     /// The periodic look at a directory of a broker with so many `logs`. If it is full or nearly so, this removes all files

@@ -8,7 +8,7 @@
 //! The rules are in [`highwater_replication::cluster::liveness`]; this module feeds them and writes their result. A
 //! broker is fenced when its session times out. It is fenced sooner if it is a *suspect*, because its heartbeat
 //! connection has closed or the controller in its process refuses connections: after a short grace, or at once if all
-//! its listeners refuse too.
+//! its listeners refuse too. Silence does not count while the other voters cannot connect to this controller either.
 //!
 //! Each task first looks at the committed image to see whether there is work, and then decides again on the
 //! controller's thread. Only that second decision is written, so a heartbeat that arrives in between still counts.
@@ -208,8 +208,9 @@ impl Work {
     async fn fence_silent_brokers(&self) {
         while let Some(epoch) = self.controller.active_epoch() {
             let image = self.controller.committed().image();
+            let deaf_ms = self.deaf_ms();
             let is_silent = self.sessions.with(epoch, &image, |liveness, now_ms| {
-                liveness.expired_broker(&image, now_ms).is_some()
+                liveness.expired_broker(&image, now_ms - deaf_ms).is_some()
             });
             if !is_silent {
                 return;
@@ -218,7 +219,7 @@ impl Work {
             let fenced = self.controller.commit(move |image, _| {
                 // Check again: a heartbeat may have arrived since.
                 let silent = sessions.with(epoch, image, |liveness, now_ms| {
-                    liveness.expired_broker(image, now_ms)
+                    liveness.expired_broker(image, now_ms - deaf_ms)
                 });
                 let records = silent.map(|id| fence_broker(image, &defaults, id));
                 match (silent, records) {
@@ -241,6 +242,14 @@ impl Work {
                 Err(error) => return log_failure("fencing", &error),
             }
         }
+    }
+
+    /// How much of the latest silence may be this controller's own fault, since not even the other voters have reached it.
+    /// Their calls may be one check of the sessions apart, which is less than any broker's grace.
+    fn deaf_ms(&self) -> i64 {
+        let unreached_ms = self.controller.quorum().unreached_for().as_millis();
+        let unreached_ms = i64::try_from(unreached_ms).unwrap_or(i64::MAX);
+        (unreached_ms - self.sessions.config().check_interval_ms()).max(0)
     }
 
     /// Moves leadership away from brokers that send heartbeats but apply no metadata. Partitions beyond

@@ -131,6 +131,8 @@ pub struct QuorumView {
     /// When this node last heard from an active controller, or was one.
     heard_at: Mutex<Option<Instant>>,
     changed_at: Mutex<Instant>,
+    /// When a majority of the voters last reached this node, while it leads others.
+    reached_at: Mutex<Option<Instant>>,
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
     gone: watch::Sender<BTreeSet<i32>>,
     replicas: Mutex<Replicas>,
@@ -153,6 +155,7 @@ impl QuorumView {
             active: watch::Sender::new(None),
             heard_at: Mutex::default(),
             changed_at: Mutex::new(clock::now()),
+            reached_at: Mutex::default(),
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
             is_committed_voter: Mutex::default(),
@@ -335,6 +338,17 @@ impl QuorumView {
         progress.on_fetch(log_end_offset, leader_end, now_ms);
     }
 
+    pub(crate) fn set_reached_at(&self, at: Option<Instant>) {
+        *self.reached_at.lock() = at;
+    }
+
+    /// For how long this leader has not known that other nodes can connect to it.
+    pub(crate) fn unreached_for(&self) -> Duration {
+        self.reached_at
+            .lock()
+            .map_or(Duration::ZERO, |at| at.elapsed())
+    }
+
     /// Subscribes to the voters whose processes have ended, as refused connections show. Nothing is known of
     /// controllers that this node does not call.
     pub fn gone(&self) -> watch::Receiver<BTreeSet<i32>> {
@@ -354,6 +368,12 @@ impl QuorumView {
                 gone.remove(&id)
             }
         });
+    }
+
+    /// Forgets which processes have ended. A follower calls only its leader, and would not notice that they are back.
+    pub(crate) fn forget_gone(&self) {
+        self.gone
+            .send_if_modified(|gone| !std::mem::take(gone).is_empty());
     }
 
     /// Records a metadata fetch of the observer `id` from `fetch_offset`, for DescribeQuorum. It also shows that the

@@ -27,8 +27,8 @@ use super::network::QuorumClient;
 use super::node::Node;
 use super::types::{LogId, Raft};
 
-/// The election timeout, in leases, of a voter that is being removed or has a full disk. The other voters should win,
-/// but it must run in the end, since it may have entries that they lack.
+/// The election timeout, in leases, of a voter that is being removed, has a full disk or cannot be reached. The other
+/// voters should win, but it must run in the end, since it may have entries that they lack.
 const RELUCTANT_LEASES: u32 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,11 +90,13 @@ fn may_stand(node: &Node, last_log_id: Option<LogId>) -> bool {
 }
 
 /// When this node's election timeout ends if no leader is heard from now on: one lease (the time for which a follower
-/// stays loyal to its leader) after the last contact. A node that is being removed or whose disk is full waits several
-/// leases, so that others run first. On the leader it is always a lease from now.
+/// stays loyal to its leader) after the last contact. A node that would lead badly waits several leases,
+/// so that others run first. On the leader it is always a lease from now.
 fn lease_end(raft: &Raft, node: &Node) -> Instant {
     let roster = &node.roster;
-    let is_reluctant = is_leaving(&roster.membership(), roster.id()) || !node.disk_space.has_room();
+    let is_reluctant = is_leaving(&roster.membership(), roster.id())
+        || !node.disk_space.has_room()
+        || node.reach.is_deaf();
     match raft.metrics().borrow().state {
         ServerState::Leader => clock::now() + node.lease.limit(),
         _ if is_reluctant => node.silent_for(RELUCTANT_LEASES),

@@ -1,5 +1,5 @@
-//! The leader's timer: it sends heartbeats, and steps down when it has lost its majority, is being removed, or has a
-//! full disk while others have space.
+//! The leader's timer: it sends heartbeats, and steps down when it has lost its majority, is being removed, cannot
+//! be reached, or has a full disk while others have space.
 
 use std::sync::Arc;
 
@@ -11,6 +11,7 @@ use tracing::Level;
 
 use super::member::{Ids, is_alone, is_majority};
 use super::node::Node;
+use super::reach::Hearing;
 use super::types::{Metrics, Raft, is_handing_over, vote_for_nobody};
 use crate::network_threads::NetworkThreads;
 
@@ -18,20 +19,46 @@ use crate::network_threads::NetworkThreads;
 /// a lease.
 pub(super) const HEARTBEATS_IN_LEASE: u32 = 4;
 
-/// The log level and the reason if the leader must step down after a round of heartbeats.
-///
-/// `unanswered` counts the rounds in a row without a lease. `is_replaced` says that the leader is being removed and has
-/// a successor, and `alone_is_full` that its disk is full while a majority can write.
+/// Why a leader steps down.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Reason {
+    NoMajority,
+    /// It is being removed, and has a successor.
+    Replaced,
+    /// No majority [reaches](super::reach) it, and the others can elect a leader.
+    Deaf,
+    /// Its disk is full while a majority can write.
+    FullDisk,
+}
+
+impl Reason {
+    fn describe(self) -> (Level, &'static str) {
+        match self {
+            // No warning, since this also happens whenever the whole cluster stops.
+            Self::NoMajority => (Level::INFO, "no majority follows it"),
+            Self::Replaced => (Level::INFO, "it is being removed"),
+            Self::Deaf => (Level::WARN, DEAF),
+            Self::FullDisk => (Level::WARN, "its disk is full"),
+        }
+    }
+}
+
+const DEAF: &str =
+    "the other controllers answer it, but cannot connect to it: check the firewall and its address";
+
+/// Why the leader must step down after a round of heartbeats, if it must. `unanswered` counts the rounds in a row
+/// without a lease.
 fn reason_to_step_down(
     unanswered: u32,
     is_replaced: bool,
+    alone_is_deaf: bool,
     alone_is_full: bool,
-) -> Option<(Level, &'static str)> {
+) -> Option<Reason> {
     match unanswered {
-        // No warning, since this also happens whenever the whole cluster stops.
-        HEARTBEATS_IN_LEASE.. => Some((Level::INFO, "no majority follows it")),
-        _ if is_replaced => Some((Level::INFO, "it is being removed")),
-        _ => alone_is_full.then_some((Level::WARN, "its disk is full")),
+        HEARTBEATS_IN_LEASE.. => Some(Reason::NoMajority),
+        _ if is_replaced => Some(Reason::Replaced),
+        _ if alone_is_deaf => Some(Reason::Deaf),
+        _ => alone_is_full.then_some(Reason::FullDisk),
     }
 }
 
@@ -40,12 +67,16 @@ fn reason_to_step_down(
 pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThreads) {
     let mut metrics = raft.metrics();
     let (mut term, mut unanswered, mut could_write) = (0, 0, true);
+    let (mut hearing, mut stays_deaf) = (Hearing::new(), false);
+    let leads_others = |now: &Metrics| {
+        now.state == ServerState::Leader && !is_alone(now.membership_config.membership(), now.id)
+    };
     loop {
-        let leads = metrics.wait_for(|now| {
-            now.state == ServerState::Leader
-                && !is_alone(now.membership_config.membership(), now.id)
-        });
-        let has_ended = leads.await.is_err() || raft.trigger().heartbeat().await.is_err();
+        if !leads_others(&metrics.borrow()) {
+            node.view.set_reached_at(None);
+        }
+        let has_ended = metrics.wait_for(leads_others).await.is_err()
+            || raft.trigger().heartbeat().await.is_err();
         if has_ended {
             return;
         }
@@ -65,16 +96,28 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
             continue;
         }
         let is_replaced = is_handing_over(&now) && has_successor(&now, |_| true);
+        let is_deaf = hearing.check(&node, is_new_term) && unanswered == 0;
+        let alone_is_deaf = is_deaf && others_can_write(&now, &node);
         let alone_is_full = !may_write && others_can_write(&now, &node);
-        let Some((level, reason)) = reason_to_step_down(unanswered, is_replaced, alone_is_full)
+        let Some(reason) =
+            reason_to_step_down(unanswered, is_replaced, alone_is_deaf, alone_is_full)
         else {
+            if !std::mem::replace(&mut stays_deaf, is_deaf) && is_deaf {
+                tracing::warn!(
+                    reason = DEAF,
+                    "the active controller fences no silent broker, and stays active because no other could be elected"
+                );
+            }
             if !may_write {
                 node.disk_space.measure_room();
             }
             continue;
         };
         if step_down(&raft, &now).await {
-            let epoch = term;
+            if reason == Reason::Deaf {
+                hearing.on_step_down(&node);
+            }
+            let (epoch, (level, reason)) = (term, reason.describe());
             log_at!(level, epoch, reason, "the active controller steps down");
             if unanswered == 0 {
                 // This node stepped down by choice: restart its election timeout, so that another voter runs first.
@@ -84,8 +127,8 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
     }
 }
 
-/// Whether a majority without this leader has disk space, and one of them could be elected. A leader whose own disk is
-/// full steps down only then.
+/// Whether a majority without this leader runs and has disk space, and one of them could be elected. A leader whose own
+/// disk is full, or that is not reached, steps down only then.
 ///
 /// Otherwise a leader with a full disk stays. It gives up its reserve only for a deletion or a new epoch, whereas as a
 /// follower it would give it up for whatever the leader writes.
@@ -126,15 +169,16 @@ mod tests {
 
     #[test]
     fn a_leader_steps_down_only_where_another_can_do_better() {
-        for (unanswered, is_replaced, alone_is_full, reason) in [
-            (3, false, false, None),
-            (4, false, false, Some("no majority follows it")),
-            (4, true, true, Some("no majority follows it")),
-            (0, true, false, Some("it is being removed")),
-            (0, false, true, Some("its disk is full")),
+        for (unanswered, is_replaced, alone_is_deaf, alone_is_full, reason) in [
+            (3, false, false, false, None),
+            (4, false, false, false, Some(Reason::NoMajority)),
+            (4, true, true, true, Some(Reason::NoMajority)),
+            (0, true, false, false, Some(Reason::Replaced)),
+            (0, false, true, false, Some(Reason::Deaf)),
+            (0, false, false, true, Some(Reason::FullDisk)),
         ] {
-            let given = reason_to_step_down(unanswered, is_replaced, alone_is_full);
-            assert_eq!(given.map(|(_, reason)| reason), reason);
+            let given = reason_to_step_down(unanswered, is_replaced, alone_is_deaf, alone_is_full);
+            assert_eq!(given, reason);
         }
     }
 }

@@ -104,6 +104,8 @@ pub(super) struct Responder {
     pub(super) profile: Option<Profile>,
     pub(super) leader: Option<(u64, Address)>,
     pub(super) status: Option<LogStatus>,
+    /// Whether it [calls its leader](super::reach).
+    pub(super) calls_leader: bool,
 }
 
 /// Encodes `answer`, followed by what this node reports about itself and about the leader that it knows.
@@ -113,7 +115,14 @@ pub(super) fn encode_answer(
     leader: Option<(u64, Address)>,
     status: &LogStatus,
 ) -> postcard::Result<Vec<u8>> {
-    postcard::to_stdvec(&(answer, (profile, leader), status, status.stored_id))
+    let calls_leader = true;
+    postcard::to_stdvec(&(
+        answer,
+        (profile, leader),
+        status,
+        status.stored_id,
+        calls_leader,
+    ))
 }
 
 /// The inverse of [`encode_answer`]. It accepts the shorter answers of earlier releases.
@@ -121,12 +130,14 @@ pub(super) fn decode_answer(bytes: &[u8]) -> postcard::Result<(Answer, Responder
     let (answer, rest) = postcard::take_from_bytes(bytes)?;
     let (sender, rest) = take_optional::<(Profile, Option<(u64, Address)>)>(rest)?;
     let (status, rest) = take_optional::<LogStatus>(rest)?;
-    let stored_id = take_optional(rest)?.0.flatten();
+    let (stored_id, rest) = take_optional::<Option<u64>>(rest)?;
+    let stored_id = stored_id.flatten();
     let (profile, leader) = sender.unzip();
     let responder = Responder {
         profile,
         leader: leader.flatten(),
         status: status.map(|it| LogStatus { stored_id, ..it }),
+        calls_leader: take_optional(rest)?.0.unwrap_or(false),
     };
     Ok((answer, responder))
 }

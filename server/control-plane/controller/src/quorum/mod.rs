@@ -51,6 +51,7 @@ mod network;
 mod node;
 mod origin;
 mod plan;
+mod reach;
 mod reachable;
 mod rebuild;
 mod reconfigure;

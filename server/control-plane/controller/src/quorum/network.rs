@@ -68,7 +68,13 @@ impl QuorumClient {
             Answer::AppendEntries(response) => response,
             other => return Err(unexpected(&other)),
         };
-        let Node { lease, roster, .. } = &*self.node;
+        let Node {
+            lease,
+            roster,
+            reach,
+            ..
+        } = &*self.node;
+        reach.on_answer(self.target, self.responder.calls_leader);
         match &mut response {
             // The peer may remember an election that this node won before it lost its disk. That must not make this
             // node the leader now.

@@ -13,6 +13,7 @@ use super::identity::LogStatus;
 use super::lease::Lease;
 use super::log_store::LogStore;
 use super::origin::runs_alone;
+use super::reach::Reach;
 use super::reachable::Reachable;
 use super::roster::{OwnId, Roster, own_address};
 use super::types::{LogId, Vote};
@@ -33,6 +34,7 @@ pub(super) struct Node {
     /// When a leader, or a candidate that this node votes for, was last heard from.
     pub(super) last_contact: Mutex<Option<Instant>>,
     pub(super) dialer: Dialer,
+    pub(super) reach: Reach,
     pub(super) reachable: Reachable,
     pub(super) view: Arc<QuorumView>,
     pub(super) events: Events,

@@ -203,6 +203,9 @@ impl QuorumServer {
         {
             return Ok(veto);
         }
+        self.node
+            .reach
+            .on_request(envelope.sender, &roster.membership());
         if let Some(sender) = sender {
             envelope.message.restore(sender.details);
             roster.on_message(envelope.sender, sender.profile);
@@ -325,6 +328,7 @@ impl QuorumServer {
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
             self.node.on_contact();
             self.node.view.on_leader_heard();
+            self.node.view.forget_gone();
         }
         Ok(Answer::AppendEntries(response))
     }

@@ -26,6 +26,7 @@ use super::log_store::{Durability, LogStore};
 use super::member::is_alone;
 use super::node::Node;
 use super::origin;
+use super::reach::{Reach, call_leaders};
 use super::reachable::Reachable;
 use super::reconfigure::{Reconfigurer, Request};
 use super::roster::Roster;
@@ -88,6 +89,7 @@ impl Quorum {
             store: store.clone(),
             disk_space: DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone()),
             lease: Lease::new(lease),
+            reach: Reach::default(),
             roster,
             last_contact: Mutex::new(knows_a_leader.then(clock::now)),
             dialer: Dialer::new(settings),
@@ -200,7 +202,8 @@ async fn find_leaders(raft: Raft, node: Arc<Node>) {
         }
     }
     let elections = stand_for_elections(raft.clone(), node.clone());
-    tokio::join!(elections, announce(raft, node));
+    let calls = call_leaders(raft.clone(), node.clone());
+    tokio::join!(elections, calls, announce(raft, node));
 }
 
 /// openraft's settings. They skip openraft's validation, which compares the time limits with timers that are off here.

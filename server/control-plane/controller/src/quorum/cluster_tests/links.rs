@@ -1,4 +1,6 @@
-//! Controllers with new addresses, and behind slow links.
+//! Controllers with new addresses, and behind slow links or firewalls.
+
+use std::time::Duration;
 
 use super::NODES;
 use super::identities::three_with_a;
@@ -67,6 +69,40 @@ fn an_observer_with_a_new_address_does_not_vote_for_the_voter_with_its_id() {
     cluster.assert_nobody_leads();
     cluster.restart(2);
     cluster.until_alike(&["a", "b"]);
+}
+
+fn epoch_after_a_minute(cluster: &Cluster) -> Option<i32> {
+    cluster.run_for(Duration::from_secs(60));
+    cluster.handle(cluster.leader()).active_epoch()
+}
+
+#[test]
+fn a_leader_that_only_a_minority_can_connect_to_makes_way_once() {
+    let cluster = Cluster::start();
+    let [deaf, one, other] = three_with_a(&cluster);
+    let epoch = cluster.handle(deaf).active_epoch();
+    cluster.block_requests(one, deaf);
+    assert_eq!(epoch_after_a_minute(&cluster), epoch);
+    cluster.block_requests(other, deaf);
+    let epoch = cluster.handle(cluster.leader_but(deaf)).active_epoch();
+    assert_eq!(epoch_after_a_minute(&cluster), epoch);
+    cluster.heal();
+    cluster.create("b");
+    cluster.until_alike(&["a", "b"]);
+}
+
+#[test]
+fn a_leader_that_nobody_can_connect_to_stays_until_another_can_be_elected() {
+    let mut cluster = Cluster::start();
+    let [deaf, one, dead] = three_with_a(&cluster);
+    let epoch = cluster.handle(deaf).active_epoch();
+    cluster.kill(dead);
+    cluster.block_requests(one, deaf);
+    cluster.block_requests(dead, deaf);
+    assert_eq!(epoch_after_a_minute(&cluster), epoch);
+    assert!(cluster.handle(deaf).quorum().unreached_for() > Duration::from_secs(50));
+    cluster.restart(dead);
+    cluster.leader_but(deaf);
 }
 
 /// A follower has missed 100 kB, which take 5 s in one message. Then the leader has only that follower.

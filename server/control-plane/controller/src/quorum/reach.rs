@@ -1,0 +1,173 @@
+//! Whether other nodes can connect to the leader.
+//!
+//! The leader opens all connections that Raft needs, so it keeps its majority behind a firewall that lets nobody in. But
+//! brokers connect to it, and it would take them all for dead. So each follower calls the leader too, and the leader
+//! goes by when a majority last did: it counts no silence of brokers beyond that time, and then steps down.
+//!
+//! # Example
+//! 1 leads the voters 1, 2 and 3, and its port is blocked at 10 s. The last ping arrived at 9.8 s, so the clock of the
+//! brokers' sessions stops shortly after. At 13.8 s it steps down, and lets 2 and 3 run first in the election.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use highwater_host::clock::{self, Instant};
+use openraft::ServerState;
+use parking_lot::Mutex;
+use tokio::time::{sleep_until, timeout};
+
+use super::member::{Ids, Membership};
+use super::message::Message;
+use super::network::QuorumClient;
+use super::node::Node;
+use super::types::Raft;
+
+/// Even with a long lease, since the fencing of a broker may wait for the next ping.
+const PING_INTERVAL: Duration = Duration::from_millis(500);
+/// For how many leases no majority may have reached a leader. A ping that hangs takes one, and the next needs a new
+/// connection with its handshakes.
+const PATIENT_LEASES: u32 = 4;
+/// A leader that is elected again although it is not reached waits twice as long each time, up to so many doublings.
+const MAX_DOUBLINGS: u32 = 8;
+
+/// Which voters reach this node.
+#[derive(Debug, Default)]
+pub(super) struct Reach {
+    /// When each member last sent a request, by Raft id.
+    called_at: Mutex<BTreeMap<u64, Instant>>,
+    /// The peers whose last answer was that of an earlier release, which does not call its leader.
+    never_calling: Mutex<Ids>,
+    /// Whether this node has stepped down because it was not reached, and no member has called since.
+    is_deaf: AtomicBool,
+}
+
+impl Reach {
+    /// Records a request from the peer `id`.
+    pub(super) fn on_request(&self, id: u64, membership: &Membership) {
+        let mut called_at = self.called_at.lock();
+        called_at.insert(id, clock::now());
+        called_at.retain(|id, _| membership.get_node(id).is_some());
+        self.is_deaf.store(false, Ordering::Relaxed);
+    }
+
+    /// Records whether the follower `id`, which has just answered, is one that calls its leader.
+    pub(super) fn on_answer(&self, id: u64, calls_leader: bool) {
+        let mut never_calling = self.never_calling.lock();
+        if calls_leader {
+            never_calling.remove(&id);
+        } else {
+            never_calling.insert(id);
+        }
+    }
+
+    /// The last time at which a majority of each set of `voters` reached the leader `own`, and at least `elected_at`.
+    fn reached_at(&self, own: u64, voters: &[Ids], elected_at: Instant) -> Instant {
+        let (called_at, never_calling) = (self.called_at.lock(), self.never_calling.lock());
+        let now = clock::now();
+        let of_voter = |id: &u64| match called_at.get(id) {
+            _ if *id == own || never_calling.contains(id) => now,
+            at => at.map_or(elected_at, |at| elected_at.max(*at)),
+        };
+        let of_majority = |set: &Ids| {
+            let mut times = Vec::from_iter(set.iter().map(of_voter));
+            times.sort_unstable_by(|a, b| b.cmp(a));
+            times.get(set.len() / 2).copied()
+        };
+        voters.iter().filter_map(of_majority).min().unwrap_or(now)
+    }
+
+    pub(super) fn is_deaf(&self) -> bool {
+        self.is_deaf.load(Ordering::Relaxed)
+    }
+}
+
+/// The leader's side: for how long it has not been reached.
+pub(super) struct Hearing {
+    elected_at: Instant,
+    /// How often in a row this node has stepped down because it was not reached.
+    step_downs: u32,
+}
+
+impl Hearing {
+    pub(super) fn new() -> Self {
+        Self {
+            elected_at: clock::now(),
+            step_downs: 0,
+        }
+    }
+
+    /// Publishes when a majority last reached this leader, and returns whether that is too long ago.
+    pub(super) fn check(&mut self, node: &Node, is_new_term: bool) -> bool {
+        if is_new_term {
+            self.elected_at = clock::now();
+        }
+        let (own, membership) = (node.roster.id(), node.roster.membership());
+        let reached_at = node
+            .reach
+            .reached_at(own, membership.get_joint_config(), self.elected_at);
+        node.view.set_reached_at(Some(reached_at));
+        if reached_at > self.elected_at {
+            self.step_downs = 0;
+        }
+        let leases = PATIENT_LEASES << self.step_downs.min(MAX_DOUBLINGS);
+        reached_at.elapsed() > node.lease.limit() * leases
+    }
+
+    /// Notes that this node has stepped down because it was not reached.
+    pub(super) fn on_step_down(&mut self, node: &Node) {
+        self.step_downs += 1;
+        node.reach.is_deaf.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Pings the leader at least twice a lease while this node is a voter that follows one. Returns when Raft shuts down.
+pub(super) async fn call_leaders(raft: Raft, node: Arc<Node>) {
+    let (lease, mut metrics) = (node.lease.limit(), raft.server_metrics());
+    let mut client: Option<QuorumClient> = None;
+    loop {
+        let follows = metrics
+            .wait_for(|now| now.state == ServerState::Follower && now.current_leader.is_some());
+        let Ok(leader) = follows.await.map(|now| now.current_leader) else {
+            return;
+        };
+        let next_at = clock::now() + PING_INTERVAL.min(lease / 2);
+        client.take_if(|client| Some(client.target) != leader);
+        // A leader that is not heard may be gone, which is for the election to find out.
+        if let Some(leader) =
+            leader.filter(|id| *id != node.roster.id() && node.silent_for(1) > clock::now())
+        {
+            let client = client.get_or_insert_with(|| QuorumClient::new(&node, leader, None));
+            // The client logs who does not answer, and it is the leader that acts on it.
+            let _ = timeout(lease, client.call(Message::Ping)).await;
+        }
+        sleep_until(next_at).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_voter_that_completes_the_majority_decides() {
+        let (reach, elected_at) = (Reach::default(), clock::now() - Duration::from_secs(9));
+        let at = |seconds| elected_at + Duration::from_secs(seconds);
+        let five = [Ids::from_iter(1..=5)];
+        reach.called_at.lock().extend([(2, at(5)), (9, at(8))]);
+        assert_eq!(reach.reached_at(1, &five, elected_at), elected_at);
+        reach.called_at.lock().insert(3, at(2));
+        assert_eq!(reach.reached_at(1, &five, elected_at), at(2));
+        assert_eq!(reach.reached_at(1, &five, at(3)), at(3));
+        reach.on_answer(4, false);
+        assert_eq!(
+            reach.reached_at(1, &five, elected_at),
+            at(5),
+            "4 never calls"
+        );
+        let joint = [five[0].clone(), Ids::from([1, 3])];
+        assert_eq!(reach.reached_at(1, &joint, elected_at), at(2));
+        assert!(reach.reached_at(1, &[Ids::from([1])], elected_at) >= at(9));
+    }
+}

@@ -1,6 +1,6 @@
-"""Producers and an observer for the tests of clusters; see tests/cluster/librdkafka.rs.
+"""Producers, a consumer and an observer for the tests of clusters; see tests/cluster/librdkafka.rs.
 
-Each command is `COMMAND BOOTSTRAP TOPIC ARGUMENTS...` and prints lines of JSON.
+Each command is `COMMAND BOOTSTRAP TOPIC ARGUMENTS...` and prints lines, mostly of JSON.
 """
 
 import json
@@ -9,7 +9,7 @@ import threading
 import time
 from collections import Counter
 
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 
@@ -110,6 +110,16 @@ def flood(bootstrap: str, topic: str) -> None:
         bulk.producer.poll(0)
     bulk.producer.flush(60)
     say(error=",".join(bulk.errors))
+
+
+def read(bootstrap: str, topic: str, count: str) -> None:
+    """Prints the first values of partition 0, and gives up after 90 s without one: long before it refreshes metadata."""
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "unused", "enable.auto.commit": False})
+    consumer.assign([TopicPartition(topic, 0, 0)])
+    for _ in range(int(count)):
+        if (record := consumer.poll(90)) is None or (value := record.value()) is None:
+            return
+        print(value.decode(), flush=True)
 
 
 def observe(bootstrap, topic):

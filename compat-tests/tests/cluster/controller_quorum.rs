@@ -8,7 +8,7 @@ use std::time::Duration;
 use compat_tests::cluster::{
     Cluster, ClusterOptions, Shape, for_each_cluster, for_highwater_cluster,
 };
-use compat_tests::process::{eventually, until};
+use compat_tests::process::eventually;
 use compat_tests::raw::{
     Batch, Connection, ShareSession, code, create_topic_request, fetch_partition, fetch_request,
     topic_name,
@@ -16,9 +16,11 @@ use compat_tests::raw::{
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 
-use crate::support::{LATEST, LONG, fetch, offset_at, one, produce, produce_all};
+use crate::support::{
+    LATEST, LONG, fetch, offset_at, one, produce, produce_all, wait_for_end_of_session,
+};
 
-/// Brokers take themselves for fenced after so long without a controller.
+/// A broker may have been fenced after so long without a controller.
 const SESSION: Duration = Duration::from_secs(3);
 /// Longer than a broker tries to hand a request on.
 const FORWARDING: Duration = Duration::from_secs(90);
@@ -83,9 +85,7 @@ fn without_a_controller_brokers_serve_what_they_lead_and_change_nothing() {
         cluster.kill(3001).unwrap();
         // Past the session: the broker cannot know whether others lead by now.
         if cluster.is_highwater() {
-            until("the broker's session ends", || {
-                offset_at(&mut connection, topic, LATEST).0 == code::NOT_LEADER_OR_FOLLOWER
-            });
+            wait_for_end_of_session(cluster, 1);
         } else {
             // Apache Kafka gives no sign of it.
             std::thread::sleep(SESSION + Duration::from_secs(2));
@@ -101,22 +101,15 @@ fn without_a_controller_brokers_serve_what_they_lead_and_change_nothing() {
             code::NONE
         );
         assert_eq!(offset_at(&mut connection, "alone", LATEST), (code::NONE, 1));
-        if cluster.is_highwater() {
-            // What it would answer for alone it does not; Apache Kafka does.
-            let reply = produce(&mut connection, topic, 1, LONG, one("lost?"));
-            assert_eq!(reply.error_code, code::NOT_LEADER_OR_FOLLOWER, "{reply:?}");
-            let (error, _) = offset_at(&mut connection, topic, LATEST);
-            assert_eq!(error, code::NOT_LEADER_OR_FOLLOWER);
-        }
+        // Its follower confirms the leader.
+        assert_eq!(offset_at(&mut connection, topic, LATEST), (code::NONE, 4));
+        let reply = produce(&mut connection, topic, 1, LONG, one("4"));
+        assert_eq!(reply.error_code, code::NONE, "{reply:?}");
         let view = cluster.partition(2, topic, 0).unwrap();
         assert_eq!((view.leader, view.isr), (1, vec![1, 2]));
         assert_eq!(create_topic(cluster, "too-early"), code::REQUEST_TIMED_OUT);
 
         cluster.start_again(3001).unwrap();
-        eventually(Cluster::PATIENCE, "acks=1 is taken again", || {
-            let reply = produce(&mut connection, topic, 1, LONG, one("again"));
-            (reply.error_code == code::NONE).then_some(())
-        });
         assert_eq!(create_topic(cluster, "in-time"), code::NONE);
     });
 }
@@ -135,9 +128,7 @@ fn a_broker_without_a_controller_does_not_tell_a_share_consumer_that_its_state_i
             (share_fetch(&mut connection) == code::UNKNOWN_SERVER_ERROR).then_some(())
         });
         cluster.kill(3001).unwrap();
-        eventually(Cluster::PATIENCE, "the end of the session", || {
-            (offset_at(&mut connection, "jobs", LATEST).0 != code::NONE).then_some(())
-        });
+        wait_for_end_of_session(cluster, 1);
         // Another coordinator may have been elected, and have initialized the state.
         assert_eq!(share_fetch(&mut connection), code::NONE);
     });

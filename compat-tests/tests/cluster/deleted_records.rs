@@ -8,7 +8,7 @@ use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
 
-use crate::support::{LATEST, fetch, offset_at, produce_all};
+use crate::support::{fetch, offset_at, produce_all, wait_for_end_of_session};
 
 const TOPIC: &str = "purged";
 const EARLIEST: i64 = -2;
@@ -100,14 +100,11 @@ fn an_unclean_election_brings_no_deleted_record_back_and_deletes_no_new_one() {
 fn a_follower_serves_consumers_while_the_quorum_is_down() {
     for_highwater_cluster(&ClusterOptions::new().with_controller_apart(), |cluster| {
         cluster.create_topic(TOPIC, &[&[1, 2]], &[]);
-        cluster.create_topic("led", &[&[2, 1]], &[]);
         for id in cluster.shape().controllers() {
             cluster.kill(id).unwrap();
         }
         let mut follower = cluster.connect(2).unwrap();
-        eventually(Cluster::PATIENCE, "the follower's session ends", || {
-            (offset_at(&mut follower, "led", LATEST).0 != code::NONE).then_some(())
-        });
+        wait_for_end_of_session(cluster, 2);
         produce_all(&mut cluster.connect(1).unwrap(), TOPIC, "new");
         eventually(Cluster::PATIENCE, "the follower serves the record", || {
             fetch(&mut follower, TOPIC, 0)

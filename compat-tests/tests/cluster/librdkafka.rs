@@ -69,6 +69,21 @@ pub(crate) fn flood(cluster: &Cluster, topic: &str) -> Value {
     output(program(cluster, "flood", &[topic]))
 }
 
+/// A consumer without a group, which reads partition 0 from its start and gives the values once it has `count`. It
+/// has read the first when this returns.
+#[track_caller]
+pub(crate) fn read_later(cluster: &Cluster, topic: &str, count: usize) -> JoinHandle<Vec<String>> {
+    let mut program = program(cluster, "read", &[topic, &count.to_string()]);
+    let mut child = program.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    let first = lines.next();
+    std::thread::spawn(move || {
+        let values = first.into_iter().chain(lines).map(Result::unwrap).collect();
+        child.wait().unwrap();
+        values
+    })
+}
+
 /// What became of records.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(crate) struct Deliveries {

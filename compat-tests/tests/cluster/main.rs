@@ -48,3 +48,4 @@ mod support;
 mod tools;
 mod truncation;
 mod waiting;
+mod without_session;

@@ -91,6 +91,15 @@ pub(crate) fn offset_at(connection: &mut Connection, topic: &str, timestamp: i64
 /// The timestamp that asks for the end that consumers see.
 pub(crate) const LATEST: i64 = -1;
 
+/// Waits until a broker of Highwater logs for the first time that its session with the controller has ended.
+#[track_caller]
+pub(crate) fn wait_for_end_of_session(cluster: &Cluster, id: i32) {
+    eventually(Cluster::PATIENCE, "the broker's session ends", || {
+        let log = cluster.node(id).unwrap().log();
+        log.contains("no heartbeat was answered").then_some(())
+    });
+}
+
 /// Waits until consumers see partition 0 on this broker up to `end`, and gives the base offset and the leader epoch of
 /// each batch before it.
 #[track_caller]

@@ -77,6 +77,23 @@ impl CommitWait {
     /// The leadership was lost, the in-sync replicas became too few after the append, or its flush
     /// failed; the records stay in the log.
     pub async fn committed(&self) -> Result<(), PartitionError> {
+        self.wait(|| Ok(())).await
+    }
+
+    /// Like [`committed`](Self::committed), for a producer, which can look for another leader.
+    ///
+    /// # Errors
+    /// Those of [`committed`](Self::committed), or the leader is found to be [cut off](Partition::check_not_cut_off).
+    #[doc(hidden)]
+    pub async fn committed_unless_cut_off(&self) -> Result<(), PartitionError> {
+        self.wait(|| self.partition.check_not_cut_off()).await
+    }
+
+    /// Calls `may_wait` whenever the append is found to be uncommitted.
+    async fn wait(
+        &self,
+        may_wait: impl Fn() -> Result<(), PartitionError>,
+    ) -> Result<(), PartitionError> {
         let log = self.partition.log();
         loop {
             // Read before the status: if the leadership still lasts afterwards, the log was not
@@ -98,7 +115,10 @@ impl CommitWait {
                 CommitStatus::NotEnoughReplicasAfterAppend => {
                     return Err(PartitionError::NotEnoughReplicasAfterAppend);
                 }
-                CommitStatus::Waiting => self.notify.notified().await,
+                CommitStatus::Waiting => {
+                    may_wait()?;
+                    self.notify.notified().await;
+                }
             }
         }
     }

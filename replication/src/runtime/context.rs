@@ -2,8 +2,9 @@
 //! throttles, and the queues for the controller and for flushes.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use highwater_host::clock;
@@ -31,6 +32,7 @@ pub struct ReplicaContext {
     settings: ArcSwap<ReplicaSettings>,
     /// When the broker's session with the controller expires, in ms after `started`.
     session_end_ms: AtomicI64,
+    session_timeout_ms: OnceLock<i64>,
     /// For each leader, when the last fetch that it has answered was sent. Updated only without a session.
     fetched_ms: Mutex<BTreeMap<BrokerId, i64>>,
     broker_epoch: watch::Sender<Option<BrokerEpoch>>,
@@ -56,6 +58,7 @@ impl ReplicaContext {
             image: ArcSwap::from_pointee(ClusterImage::empty("")),
             settings: ArcSwap::default(),
             session_end_ms: AtomicI64::new(i64::MAX),
+            session_timeout_ms: OnceLock::new(),
             fetched_ms: Mutex::default(),
             broker_epoch: watch::Sender::new(None),
             started: clock::now(),
@@ -106,6 +109,25 @@ impl ReplicaContext {
         let end_ms = end.saturating_duration_since(self.started).as_millis();
         let end_ms = i64::try_from(end_ms).unwrap_or(i64::MAX);
         self.session_end_ms.store(end_ms, Ordering::Release);
+    }
+
+    /// The time given to [`set_session_end`](Self::set_session_end), if any.
+    #[doc(hidden)]
+    pub fn session_end(&self) -> Option<Instant> {
+        let end_ms = self.session_end_ms.load(Ordering::Acquire);
+        (end_ms < i64::MAX).then(|| self.started + Duration::from_millis(end_ms.unsigned_abs()))
+    }
+
+    /// Has leaders without a session [go by their followers](crate::state::confirmation), whose fetches must then come
+    /// with the times of the responses. Only the first call counts.
+    #[doc(hidden)]
+    pub fn enable_confirmations(&self, session_timeout_ms: i64) {
+        self.session_timeout_ms.get_or_init(|| session_timeout_ms);
+    }
+
+    /// `None` unless confirmations are [enabled](Self::enable_confirmations).
+    pub(super) fn session_timeout_ms(&self) -> Option<i64> {
+        self.session_timeout_ms.get().copied()
     }
 
     /// Whether the time given to [`set_session_end`](Self::set_session_end) has passed. It reads

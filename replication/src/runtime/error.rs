@@ -14,7 +14,7 @@ pub enum PartitionError {
     /// The topic exists under another id than the request's.
     #[error("the topic id does not match the partition's topic id")]
     InconsistentTopicId,
-    /// Another broker leads it, or none, or this broker's session has expired.
+    /// Another broker leads it, or none, or this broker has no session and its followers do not confirm it.
     #[error("not the leader; the leader is {} in epoch {leader_epoch}", leader.map_or(-1, |id| id.0))]
     NotLeader {
         /// Who leads as far as this broker knows.

@@ -1,4 +1,5 @@
-//! How loudly to log that another node does not answer. Nodes restart, so only an outage that lasts is a warning.
+//! Another node does not answer: how long clients wait for it, and how loudly to log that. Nodes restart, so only an
+//! outage that lasts is a warning.
 
 use std::time::Duration;
 
@@ -7,6 +8,11 @@ use tracing::Level;
 
 /// Longer than a restart or an election takes.
 const WARN_AFTER: Duration = Duration::from_secs(30);
+
+/// How long a client's request waits for the controller, if Apache Kafka would answer it without one. The requests behind
+/// it on its connection wait too.
+#[doc(hidden)]
+pub const CONTROLLER_WAIT: Duration = Duration::from_millis(1800);
 
 /// A series of failed requests to one node. Log each with [`log_at!`](crate::log_at), at the level
 /// that [`on_failure`](Self::on_failure) returns.

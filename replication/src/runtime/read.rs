@@ -299,7 +299,7 @@ impl Partition {
         };
         Ok(match query {
             OffsetQuery::Latest => {
-                self.check_session(&view)?;
+                self.check_confirmed(&view)?;
                 check_available()?;
                 Some(at(upper_bound, Some(view.leader_epoch)))
             }

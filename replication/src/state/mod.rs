@@ -16,6 +16,8 @@ pub mod alter_partition;
 pub mod commit;
 #[doc(hidden)]
 pub mod conditional;
+#[doc(hidden)]
+pub mod confirmation;
 pub(crate) mod deletions;
 pub(crate) mod epoch_gaps;
 #[cfg(test)]

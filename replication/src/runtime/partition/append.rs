@@ -100,6 +100,10 @@ impl Partition {
         now_ms: i64,
     ) -> Result<Appended, PartitionError> {
         self.check_leader(leader_epoch)?;
+        // A coordinator has its own time limit, and would take the refusal for the end of its epoch.
+        if origin == AppendOrigin::Client {
+            self.check_not_cut_off()?;
+        }
         // Before the role lock is taken, since it may wait for the disk.
         self.log.look_up_producer_of(records, now_ms)?;
         let append = |epoch| {
@@ -141,6 +145,7 @@ impl Partition {
         now_ms: i64,
         on_appended: &mut dyn FnMut(Appended),
     ) -> Result<(), PartitionError> {
+        self.check_not_cut_off()?;
         let all = batches.as_deref().unwrap_or_default();
         let bytes = all.iter().map(ValidatedBatch::size_in_bytes).sum();
         let (infos, progress) = self.append_with(None, acks, bytes, |epoch| {
@@ -168,6 +173,7 @@ impl Partition {
         check: TxnCheck,
         now_ms: i64,
     ) -> Result<Option<Appended>, PartitionError> {
+        self.check_not_cut_off()?;
         let append = |epoch| {
             self.check_room_on_followers()?;
             let (log, batches) = (&self.log, std::slice::from_ref(batch));
@@ -284,9 +290,8 @@ impl Partition {
         // With an expired session another broker may lead by now. `acks=all` is still safe, since
         // the followers of a new leader will not acknowledge this append. With other `acks` this
         // broker would confirm a write that is then lost.
-        if acks != Acks::All && !leader.followers().is_empty() && self.context.is_session_expired()
-        {
-            return Err(self.view.load().not_leader());
+        if acks != Acks::All {
+            self.check_confirmed(&self.view.load())?;
         }
         check_leader_epoch(leader.leader_epoch(), leader_epoch)?;
         if !leader.admits_append(acks) {

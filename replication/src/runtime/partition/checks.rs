@@ -48,16 +48,4 @@ impl Partition {
             RoleView::Follower | RoleView::None => Err(view.not_leader()),
         }
     }
-
-    /// Fails with [`PartitionError::NotLeader`] if this leader has followers and the broker's
-    /// session has expired: one of them may have been elected meanwhile.
-    pub(in crate::runtime) fn check_session(
-        &self,
-        view: &PartitionView,
-    ) -> Result<(), PartitionError> {
-        if view.leads_followers() && self.context.is_session_expired() {
-            return Err(view.not_leader());
-        }
-        Ok(())
-    }
 }

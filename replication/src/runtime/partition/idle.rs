@@ -46,8 +46,8 @@ impl Partition {
     /// return the same and change nothing, until the partition itself changes.
     ///
     /// A follower's fetch is not idle while it could take the follower into the ISR, or bring it a
-    /// higher high watermark. A consumer's is not on a follower whose broker has no session with
-    /// the controller: time alone may show that it is cut off.
+    /// higher high watermark. A consumer's is not on a broker that has no session with the
+    /// controller: time alone may show that it is cut off.
     #[doc(hidden)]
     pub fn is_idle_for(
         &self,
@@ -60,7 +60,7 @@ impl Partition {
         fetch_offset >= self.upper_bound(isolation)
             && match follower {
                 Some(replica) => read.high_watermark >= fetch_offset && view.isr.contains(&replica),
-                None => view.is_leader() || !self.context.is_session_expired(),
+                None => !self.context.is_session_expired(),
             }
     }
 
@@ -98,7 +98,7 @@ impl Partition {
     /// lag check sees it as caught up.
     pub(super) fn count_idle_fetches(&self, leader: &mut LeaderState) {
         for follower in &*self.idle_followers.lock() {
-            leader.on_idle_fetch(follower.replica, follower.caught_up_ms());
+            leader.on_idle_fetch(follower.replica, follower.last_fetch().began_ms);
         }
     }
 }

@@ -1,22 +1,32 @@
-//! When a follower was last caught up on a partition that its fetch session [skips](super::idle).
+//! When a follower last fetched a partition that its fetch session [skips](super::idle).
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicI64;
-use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 
 use highwater_storage::BrokerId;
+use parking_lot::Mutex;
 
-/// When the latest fetch of a session began, by [`ReplicaContext::now_ms`](crate::runtime::context::ReplicaContext::now_ms).
+/// The times of a fetch, by [`ReplicaContext::now_ms`](crate::runtime::context::ReplicaContext::now_ms).
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct FetchTimes {
+    pub(super) began_ms: i64,
+    /// When the previous fetch on its connection was answered.
+    pub(super) answered_ms: Option<i64>,
+}
+
+/// The times of a session's latest fetch.
 #[doc(hidden)]
 #[derive(Debug, Clone, Default)]
-pub struct FetchClock(Arc<AtomicI64>);
+pub struct FetchClock(Arc<Mutex<FetchTimes>>);
 
 impl FetchClock {
     /// Records that a fetch of the session begins. The [`IdleWatch`](super::IdleWatch) of each
     /// partition that has changed must be dropped first, or this fetch would count as caught up
     /// there.
-    pub fn set(&self, now_ms: i64) {
-        self.0.store(now_ms, Release);
+    pub fn set(&self, began_ms: i64, answered_ms: Option<i64>) {
+        *self.0.lock() = FetchTimes {
+            began_ms,
+            answered_ms,
+        };
     }
 }
 
@@ -25,8 +35,8 @@ impl FetchClock {
 pub(super) struct IdleFollower {
     pub(super) replica: BrokerId,
     clock: FetchClock,
-    /// The session's clock when the partition stopped being skipped; `i64::MAX` until then.
-    ended_ms: AtomicI64,
+    /// The session's clock when the partition stopped being skipped.
+    ended: Mutex<Option<FetchTimes>>,
 }
 
 impl IdleFollower {
@@ -36,21 +46,22 @@ impl IdleFollower {
         Self {
             replica,
             clock: clock.clone(),
-            ended_ms: AtomicI64::new(i64::MAX),
+            ended: Mutex::default(),
         }
     }
 
     /// Freezes the time at which the follower was last caught up. The fetch session no longer skips
     /// the partition, so its later fetches must not count as caught up by themselves.
     pub(super) fn end(&self) {
-        self.ended_ms.store(self.caught_up_ms(), Relaxed);
+        self.ended
+            .lock()
+            .get_or_insert_with(|| *self.clock.0.lock());
     }
 
-    /// The time of the session's last fetch that skipped the partition. The follower was caught up
-    /// then.
-    pub(super) fn caught_up_ms(&self) -> i64 {
-        // Acquire pairs with `FetchClock::set`: a thread that sees a fetch also sees the watches
-        // that ended before it, so the fetch does not count for them.
-        self.clock.0.load(Acquire).min(self.ended_ms.load(Relaxed))
+    /// The session's last fetch that skipped the partition. The follower was caught up then.
+    pub(super) fn last_fetch(&self) -> FetchTimes {
+        // The clock is read under this lock, so that no fetch after the end counts.
+        let ended = self.ended.lock();
+        ended.unwrap_or_else(|| *self.clock.0.lock())
     }
 }

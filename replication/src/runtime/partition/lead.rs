@@ -42,12 +42,12 @@ impl Partition {
         request: PartitionReadRequest,
         follower: FollowerRead,
     ) -> Result<PartitionRead, PartitionError> {
-        self.serve_follower(request, follower, true)
+        self.serve_follower(request, follower, true, None)
     }
 
     /// Like [`read_for_follower`](Self::read_for_follower), for a follower that may have said that it
     /// [cannot append](crate::state::follower::ROOM_TAG). If that one is behind, it leaves the ISR
-    /// at once.
+    /// at once. `answered_ms` is when the previous fetch on the follower's connection was answered.
     ///
     /// # Errors
     /// Those of [`read_for_follower`](Self::read_for_follower).
@@ -57,6 +57,7 @@ impl Partition {
         request: PartitionReadRequest,
         follower: FollowerRead,
         can_append: bool,
+        answered_ms: Option<i64>,
     ) -> Result<PartitionRead, PartitionError> {
         let request = PartitionReadRequest {
             isolation: ReadIsolation::LogEnd,
@@ -92,6 +93,9 @@ impl Partition {
             let fetch = &follower.fetch;
             let may_join = !is_blocked && !self.is_short_of_room(&view, replica);
             self.on_follower_fetch(fetch, may_join, checked_in, log_end_offset, request)?;
+        }
+        if follower.is_first_look {
+            self.note_follower(replica, checked_in, answered_ms);
         }
         if is_blocked {
             self.note_blocked(replica);

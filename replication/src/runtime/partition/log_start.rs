@@ -2,10 +2,12 @@
 //! [stored the new log start](crate::runtime::stored_log_start), or else [the metadata](crate::cluster::deletions) has it.
 
 use highwater_host::aside;
+use tokio::time::timeout;
 
 use super::role::Partition;
 use crate::cluster::deletions::{Deletion, PartitionKey, recorded};
 use crate::runtime::error::PartitionError;
+use crate::runtime::outage::CONTROLLER_WAIT;
 use crate::state::deletions::deleted_below;
 
 impl Partition {
@@ -42,10 +44,17 @@ impl Partition {
     ) -> Result<(), PartitionError> {
         while let Some(deletion) = self.missed_deletion(offset)? {
             let queue = &self.context.deletions;
-            match queue.record(self.deletions_key(), deletion).await {
-                Some(true) => break,
-                Some(false) => return Err(self.view.load().not_leader()),
-                None => {}
+            match timeout(
+                CONTROLLER_WAIT,
+                queue.record(self.deletions_key(), deletion),
+            )
+            .await
+            {
+                Ok(Some(true)) => break,
+                Ok(Some(false)) => return Err(self.view.load().not_leader()),
+                // A controller that is only slow, or being elected, is worth the wait: not all clients retry.
+                Ok(None) | Err(_) if !self.context.is_session_expired() => {}
+                Ok(None) | Err(_) => return Err(self.view.load().not_leader()),
             }
         }
         Ok(())

@@ -30,6 +30,7 @@ mod preferred_replica;
 pub(super) mod removals;
 pub(super) mod role;
 mod room;
+mod standing;
 pub(super) mod view;
 
 pub use append::Appended;

@@ -10,6 +10,7 @@ use highwater_storage::{BrokerId, LeaderEpoch, Log, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
 use super::idle_follower::IdleFollower;
+use super::standing::Evidence;
 use super::view::{PartitionView, RoleView, role_view};
 use crate::runtime::context::ReplicaContext;
 use crate::runtime::error::PartitionError;
@@ -46,6 +47,8 @@ pub struct Partition {
     pub(in crate::runtime) stored_log_start: Arc<StoredLogStart>,
     /// The followers whose fetch sessions skip this partition, or last did.
     pub(super) idle_followers: Mutex<Vec<Arc<IdleFollower>>>,
+    /// Locked after the role lock, and before `idle_followers`.
+    pub(super) evidence: Mutex<Evidence>,
     /// The high watermark that each follower was last sent; empty unless followers serve consumers.
     pub(super) sent_high_watermarks: Mutex<BTreeMap<BrokerId, i64>>,
     /// Lets one producer at a time take a blocking thread to wait for the role lock, while that is
@@ -143,6 +146,7 @@ impl Partition {
             flush_watch,
             flushing: Mutex::default(),
             idle_followers: Mutex::default(),
+            evidence: Mutex::default(),
             sent_high_watermarks: Mutex::default(),
             role_waiters: tokio::sync::Mutex::default(),
             turns: Mutex::default(),
@@ -449,6 +453,7 @@ impl Partition {
     /// with the role lock held.
     pub(super) fn publish(&self, role: &Role) {
         self.limit_removals_as(role);
+        self.note_members(role);
         let mut leadership = role.leadership.clone();
         let view = match role.replica.role() {
             ReplicaRole::None => RoleView::None,

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::role::Partition;
-use super::view::{PartitionView, RoleView};
+use super::view::PartitionView;
 use crate::cluster::topic_name::is_internal;
 use crate::state::room::{can_do_without_follower, check_followers, is_backlog_too_large};
 
@@ -24,7 +24,7 @@ impl Partition {
             return Ok(());
         }
         let view = self.view.load();
-        let min_isr = min_isr(&view).unwrap_or(0);
+        let min_isr = view.min_isr().unwrap_or(0);
         check_followers(&view.isr, min_isr, |id| self.is_full_on(id)).map_err(|refusal| {
             let error = io::Error::new(io::ErrorKind::StorageFull, refusal);
             StorageError::io("append in", self.log.log_dir(), error).into()
@@ -89,7 +89,9 @@ impl Partition {
             self.blocked_ms.lock().get(&follower) > Some(&since_ms)
         };
         !view.isr.contains(&follower)
-            && min_isr(view).is_some_and(|min_isr| can_do_without_follower(view.isr.len(), min_isr))
+            && view
+                .min_isr()
+                .is_some_and(|min_isr| can_do_without_follower(view.isr.len(), min_isr))
             && was_blocked()
             && self.is_full_on(follower)
             && !self.log.is_disk_full()
@@ -108,7 +110,9 @@ impl Partition {
         let mut backlog = self.backlog.lock();
         let view = self.view.load();
         // Below the minimum, the high watermark stands still whatever the followers copy.
-        let commits = min_isr(&view).is_some_and(|min_isr| view.isr.len() >= min_isr);
+        let commits = view
+            .min_isr()
+            .is_some_and(|min_isr| view.isr.len() >= min_isr);
         let followers = if commits {
             view.isr.len().saturating_sub(1)
         } else {
@@ -124,15 +128,5 @@ impl Partition {
             let total = &self.context.follower_disks.backlog_bytes;
             total.fetch_add(backlog.bytes().wrapping_sub(before), Relaxed);
         }
-    }
-}
-
-/// The effective `min.insync.replicas` of a leader; `None` in any other role.
-fn min_isr(view: &PartitionView) -> Option<usize> {
-    match view.role {
-        RoleView::Leader {
-            effective_min_isr, ..
-        } => Some(effective_min_isr),
-        RoleView::None | RoleView::Follower => None,
     }
 }

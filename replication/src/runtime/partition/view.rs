@@ -64,6 +64,16 @@ impl PartitionView {
         )
     }
 
+    /// The effective `min.insync.replicas` of a leader; `None` in any other role.
+    pub(super) fn min_isr(&self) -> Option<usize> {
+        match self.role {
+            RoleView::Leader {
+                effective_min_isr, ..
+            } => Some(effective_min_isr),
+            RoleView::None | RoleView::Follower => None,
+        }
+    }
+
     /// The error for a request that only the leader may serve. It names the leader that this view
     /// knows.
     pub(super) fn not_leader(&self) -> PartitionError {

@@ -97,6 +97,18 @@ impl ReplicaManager {
         }
     }
 
+    /// Wakes the producers that wait at leaders which are [cut off](Partition::check_not_cut_off), since only time makes
+    /// them so. Returns how many such leaders there are.
+    #[doc(hidden)]
+    pub fn wake_cut_off_leaders(&self) -> usize {
+        let mut cut_off = self.partitions();
+        cut_off.retain(|partition| partition.check_not_cut_off().is_err());
+        for partition in &cut_off {
+            partition.high_watermark_watch().wake_all();
+        }
+        cut_off.len()
+    }
+
     /// Totals over all fetchers, for the metrics.
     pub fn fetcher_summary(&self) -> FetcherSummary {
         self.fetchers

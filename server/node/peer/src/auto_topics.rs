@@ -11,6 +11,7 @@ use highwater_config::{DynamicConfig, InitialTopic};
 use highwater_host::{clock, task};
 use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::lowered::{WANTED_TAG, Wanted};
+use highwater_replication::runtime::outage::CONTROLLER_WAIT;
 use highwater_wire::kafka_names::error_text;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -27,10 +28,6 @@ use super::internal_topics::{ClusterSize, InternalTopic};
 
 /// How long the controller may take, as in Kafka.
 const TIMEOUT_MS: i32 = 30_000;
-
-/// How long a creation is waited for. It counts from the creation's start, so that a controller that is away does not
-/// delay every request.
-const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// Half of the time for which a diagnosis tells that the controller has refused a topic.
 const REFUSAL_REST: Duration = Duration::from_secs(150);
@@ -181,7 +178,8 @@ impl AutoTopicCreation {
         F: Future<Output = Results> + Send + 'static,
     {
         let (running, ended) = watch::channel(());
-        let deadline = clock::now() + MAX_WAIT;
+        // Counted from the creation's start, so that a controller that is away does not delay every request.
+        let deadline = clock::now() + CONTROLLER_WAIT;
         let own = InFlight { ended, deadline };
         let (mut new, mut creations) = (Vec::new(), Vec::new());
         let mut in_flight = self.in_flight.lock();
@@ -257,7 +255,8 @@ impl AutoTopicCreation {
         match results.iter().find_map(refusal) {
             Some(refusal) => Err(AutoTopicError::Refused(refusal)),
             None => {
-                self.until_arrived(&results, clock::now() + MAX_WAIT).await;
+                self.until_arrived(&results, clock::now() + CONTROLLER_WAIT)
+                    .await;
                 Ok(())
             }
         }

@@ -5,10 +5,13 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use highwater_controller::ControllerHandle;
+use highwater_host::task;
+use highwater_replication::runtime::outage::CONTROLLER_WAIT;
 use highwater_transactions::ProducerIdSource;
 use highwater_wire::kafka_names::error_text;
 use kafka_protocol::messages::{AllocateProducerIdsRequest, BrokerId};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::time::timeout;
 
 use super::controller_channel::{ChannelError, ControllerChannel};
 
@@ -57,6 +60,15 @@ impl ProducerIdManager {
             .ok_or_else(|| ProducerIdError::Refused("the block is empty".to_owned()))
     }
 
+    /// Gives `block` new ids, or logs why there are none.
+    async fn refill(self, mut block: OwnedMutexGuard<Range<i64>>) -> OwnedMutexGuard<Range<i64>> {
+        match self.next_block().await {
+            Ok(ids) => *block = ids,
+            Err(error) => tracing::warn!(%error, "cannot allocate a producer id"),
+        }
+        block
+    }
+
     async fn next_block(&self) -> Result<Range<i64>, ProducerIdError> {
         let request = AllocateProducerIdsRequest::default()
             .with_broker_id(BrokerId(self.controller.broker_id().0))
@@ -74,12 +86,16 @@ impl ProducerIdManager {
 }
 
 impl ProducerIdSource for ProducerIdManager {
+    /// Gives up soon, so that the producer asks again. A request for a block goes on, since the controller may only be slow.
     fn allocate(&self) -> BoxFuture<'static, Option<i64>> {
-        let manager = self.clone();
-        Box::pin(async move {
-            let id = manager.next_producer_id().await;
-            id.inspect_err(|error| tracing::warn!(%error, "cannot allocate a producer id"))
-                .ok()
-        })
+        let (block, manager) = (Arc::clone(&self.block), self.clone());
+        let allocation = async move {
+            let mut block = block.lock_owned().await;
+            if block.is_empty() {
+                block = task::spawn(manager.refill(block)).await.ok()?;
+            }
+            block.next()
+        };
+        Box::pin(async move { timeout(CONTROLLER_WAIT, allocation).await.ok()? })
     }
 }

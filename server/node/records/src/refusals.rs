@@ -27,7 +27,7 @@ pub enum RefusalReason {
     StaleBrokerEpoch,
     /// The broker that fetches is not a replica of the partition.
     NotAReplica,
-    /// Another broker leads, or none, or this broker's session has expired.
+    /// Another broker leads, or none, or this broker has no session and its followers do not confirm it.
     NotLeader,
     /// `acks=all` with too few in-sync replicas: nothing was written.
     NotEnoughReplicas,

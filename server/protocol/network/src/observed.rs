@@ -129,6 +129,9 @@ impl RequestContext {
     #[doc(hidden)]
     pub fn refuse_as(&self, what: What, error: ResponseError, about: About, reason: &str) {
         self.count_quietly(error);
+        if error == ResponseError::NotLeaderOrFollower {
+            self.session.on_misdirected();
+        }
         let attention = Attention::of(self.api_key, error);
         let what = match attention {
             Attention::None => return,

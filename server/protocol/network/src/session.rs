@@ -39,6 +39,16 @@ pub enum Proof {
     },
 }
 
+/// What one Fetch of a connection means for the next.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Fetches {
+    /// When the latest one was answered, if it was a follower's, by the clock of the replicas.
+    pub answered_ms: Mutex<Option<i64>>,
+    /// Whether the latest response has sent a consumer away from a leader that is cut off.
+    pub was_sent_away: AtomicBool,
+}
+
 /// What all requests of a connection share.
 #[derive(Debug)]
 pub struct Session {
@@ -50,6 +60,8 @@ pub struct Session {
     parked_bytes: AtomicUsize,
     /// Whether its latest Fetch was a follower's.
     is_follower: AtomicBool,
+    fetches: Fetches,
+    misdirected_at: OnceLock<Instant>,
     fetch_state: OnceLock<Box<dyn Any + Send + Sync>>,
     group: AtomicU64,
     produce_state: OnceLock<Box<dyn Any + Send + Sync>>,
@@ -69,6 +81,8 @@ impl Session {
             muted_until: Mutex::new(None),
             parked_bytes: AtomicUsize::new(0),
             is_follower: AtomicBool::new(false),
+            fetches: Fetches::default(),
+            misdirected_at: OnceLock::new(),
             fetch_state: OnceLock::new(),
             group: AtomicU64::new(0),
             produce_state: OnceLock::new(),
@@ -144,6 +158,22 @@ impl Session {
 
     pub(crate) fn is_follower(&self) -> bool {
         self.is_follower.load(Relaxed)
+    }
+
+    #[doc(hidden)]
+    #[inline]
+    pub fn fetches(&self) -> &Fetches {
+        &self.fetches
+    }
+
+    pub(crate) fn on_misdirected(&self) {
+        self.misdirected_at.get_or_init(clock::now);
+    }
+
+    /// When a request of this connection first got NOT_LEADER_OR_FOLLOWER.
+    #[doc(hidden)]
+    pub fn misdirected_at(&self) -> Option<Instant> {
+        self.misdirected_at.get().copied()
     }
 
     /// Where the handlers of Fetch and ListOffsets keep what a consumer's connection has met.

@@ -68,7 +68,8 @@ pub enum CloseReason {
     /// The api version is outside the handler's range.
     UnsupportedVersion,
     MalformedRequest,
-    /// A Produce with acks=0 failed; closing is the only way to notify its client.
+    /// Closing is the only way to notify the client: its Produce with acks=0 failed, or it keeps asking a broker that is
+    /// cut off for the leader.
     FailedWithoutResponse,
     /// The handler panicked or its response could not be encoded.
     Internal,

@@ -316,8 +316,8 @@ impl World {
                  required."
             }
             "NOT_LEADER_OR_FOLLOWER" => {
-                "Only the leader accepts writes. Here a leader whose session with the controller has expired refuses \
-                 acks=0 and 1 too; in Apache Kafka it accepts them until it hears of the next leader."
+                "Only the leader accepts writes. Here a leader that hears neither the controller nor its followers \
+                 refuses them too; in Apache Kafka it accepts them until it hears of the next leader."
             }
             "REQUEST_TIMED_OUT" => {
                 "The record is written on the leader, and an in-sync replica did not fetch it in time: the outcome is not known."

@@ -343,7 +343,8 @@ fn refusal_rule(reason: &str) -> &'static str {
             "A request with a stale broker epoch, from before a restart, is rejected."
         }
         "not_leader" => {
-            "Only the leader serves this. A leader whose session with the controller has expired may have been replaced."
+            "Only the leader serves this. A leader that hears neither the controller nor its followers may have been \
+             replaced."
         }
         "not_enough_replicas_after_append" => {
             "The ISR shrank below min.insync.replicas after the append: the record is written, but has too few copies."

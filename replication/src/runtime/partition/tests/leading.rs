@@ -418,11 +418,11 @@ async fn a_follower_is_caught_up_as_of_the_last_fetch_that_left_out_an_idle_part
         let given_up = FetchClock::default();
         let _of_old_session = fixture.partition.watch_idle(Some((B2, &given_up)), || ());
         tokio::time::advance(Duration::from_secs(600)).await;
-        clock.set(fixture.context.now_ms());
+        clock.set(fixture.context.now_ms(), None);
         tokio::time::advance(Duration::from_secs(silent_s)).await;
         fixture.append(1, Acks::Leader).expect("appended");
         drop(watch);
-        clock.set(fixture.context.now_ms());
+        clock.set(fixture.context.now_ms(), None);
         fixture.partition.on_lag_check();
         assert_eq!(fixture.proposal().is_none(), is_kept);
     }

@@ -35,6 +35,7 @@ mod cluster_nodes;
 mod config_entries;
 mod coordinator_answer;
 mod kraft_version;
+mod leaders;
 mod metadata_change;
 mod refusal;
 

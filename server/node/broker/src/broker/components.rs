@@ -32,7 +32,7 @@ use crate::security::NodeSecurity;
 
 /// How long a request that is forwarded to the controller may take, as in Kafka.
 const FORWARDING_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a producer waits for a block of ids; then it has to retry.
+/// How long a broker waits for a block of producer ids.
 const PRODUCER_ID_TIMEOUT: Duration = Duration::from_secs(5);
 /// After so long a fetch session may be evicted by another, as in Kafka.
 const FETCH_SESSION_EVICTION_MS: i64 = 120_000;
@@ -167,6 +167,7 @@ pub(super) fn components(
             verifier: Arc::clone(&verifier),
             persister: persister.clone(),
             latest_offsets: Arc::new(latest_offsets),
+            replicas: Arc::clone(&replicas),
             auto_topics: auto_topics.clone(),
             controller: controller.clone(),
             stop: stop.clone(),

@@ -9,16 +9,16 @@ use highwater_host::{clock, task};
 use highwater_peer::alter_partition::PeerAlterPartition;
 use highwater_peer::directory_assignments::{send_assignments, tell_directories};
 use highwater_peer::leader_endpoint::PeerEndpoints;
-use highwater_peer::lifecycle::{BrokerLifecycle, BrokerState, LifecycleEnded};
+use highwater_peer::lifecycle::{BrokerLifecycle, LifecycleEnded};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::runtime::replica_manager::Peers;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
-use tokio::time::sleep_until;
 use uuid::Uuid;
 
 use super::leadership_log;
+use super::session::watch_session;
 use super::start_error::StartError;
 use super::wiring::BrokerRegistration;
 use crate::node::Broker;
@@ -65,6 +65,11 @@ impl Membership {
             // It is unfenced already; its first heartbeat must not ask for the opposite.
             lifecycle.set_ready_to_unfence();
         }
+        let session_timeout_ms = config.broker_session_timeout_ms.into();
+        broker
+            .replicas
+            .context()
+            .enable_confirmations(session_timeout_ms);
         let mut tasks = JoinSet::new();
         tasks.spawn(task::boxed(publish_broker_epoch(Arc::clone(broker))));
         tasks.spawn(task::boxed(watch_session(
@@ -221,39 +226,6 @@ async fn publish_broker_epoch(broker: Arc<Broker>) {
         }
         if epochs.changed().await.is_err() {
             return;
-        }
-    }
-}
-
-/// Reports to partitions until when the controllers cannot have fenced this broker without its knowing.
-async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLifecycle>) {
-    if lifecycle.until_running().await.is_err() {
-        return;
-    }
-    let mut session_end = lifecycle.session_end();
-    let mut was_expired = false;
-    loop {
-        let now = clock::now();
-        let end = session_end.borrow_and_update().unwrap_or(now);
-        broker.replicas.context().set_session_end(end);
-        let is_expired = end <= now;
-        // A controlled shutdown ends with being fenced.
-        if is_expired != was_expired && *lifecycle.state().borrow() == BrokerState::Running {
-            was_expired = is_expired;
-            if is_expired {
-                tracing::warn!(
-                    "this broker is fenced, or no heartbeat was answered for a session timeout: it stops serving the \
-                     partitions that it led, because other brokers may lead them now"
-                )
-            } else {
-                tracing::info!("this broker's heartbeats are answered again by the controller")
-            }
-        }
-        tokio::select! {
-            changed = session_end.changed() => if changed.is_err() {
-                return;
-            },
-            () = sleep_until(end), if !is_expired => {}
         }
     }
 }

@@ -11,6 +11,7 @@ mod metadata_source;
 mod own_client;
 mod pages;
 mod running;
+mod session;
 mod start;
 mod start_error;
 mod wiring;

@@ -43,6 +43,7 @@ pub(crate) struct GroupsPart {
     pub(crate) verifier: Arc<TxnVerifier>,
     pub(crate) persister: Arc<dyn Persister>,
     pub(crate) latest_offsets: Arc<LatestOffsets>,
+    pub(crate) replicas: Arc<ReplicaManager>,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) controller: ControllerHandle,
     pub(crate) stop: StopFlag,

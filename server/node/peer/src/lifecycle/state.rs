@@ -167,7 +167,7 @@ impl Lifecycle {
 
     /// The end of the session: the session timeout after the last accepted heartbeat was sent. Until then the
     /// controller cannot have fenced this broker without its knowing. After that, others may lead its partitions, so it
-    /// must stop serving them. `None` while it is fenced or not registered.
+    /// has to go by their followers. `None` while it is fenced or not registered.
     pub fn session_end_ms(&self) -> Option<i64> {
         self.last_success_ms
             .map(|sent| sent.saturating_add(self.settings.session_timeout_ms))

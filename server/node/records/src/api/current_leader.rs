@@ -40,7 +40,8 @@ impl<'a> CurrentLeaders<'a> {
     }
 
     /// The current leader of a partition, whose topic is given by `topic_id` or, if that is nil, by name. `None` if the
-    /// partition is unknown. The address of an unfenced leader is kept for [`Self::into_nodes`].
+    /// partition is unknown, or if this broker would name itself without a session: a client that is told the leader
+    /// need not ask for metadata. The address of an unfenced leader is kept for [`Self::into_nodes`].
     pub(super) fn of(
         &mut self,
         topic_name: &str,
@@ -65,6 +66,10 @@ impl<'a> CurrentLeaders<'a> {
                 leader_epoch,
             });
         };
+        let context = self.part.replicas.context();
+        if leader == context.local_broker() && context.is_session_expired() {
+            return None;
+        }
         let registration = image.broker(leader);
         let reachable = registration.filter(|registration| !registration.fenced);
         if let Some(node) = reachable.and_then(|found| node(&self.part.controller, self.ctx, found))

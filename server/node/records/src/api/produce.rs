@@ -288,7 +288,7 @@ async fn answer_when_committed(
     deadline: Instant,
 ) -> ResponseBody {
     let committed = |(wait, sequenced): Wait| async move {
-        let committed = wait.committed().await;
+        let committed = wait.committed_unless_cut_off().await;
         (wait, sequenced, committed)
     };
     settle_each(waits, deadline, committed, |entry_index, outcome| {

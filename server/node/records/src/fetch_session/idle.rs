@@ -22,16 +22,21 @@ use tokio::sync::Notify;
 use super::session::{Conditions, FetchSession, PartitionKey};
 
 impl FetchSession {
-    /// Records that a fetch of this session has begun, at `now_ms` of the replicas' clock. A follower counts as caught
-    /// up at that time in its idle partitions, which fetches skip because they have not changed. If `conditions`
-    /// differ from the last fetch's, all partitions are read again, and this returns true.
-    pub(crate) fn on_fetch(&mut self, conditions: Conditions, now_ms: i64) -> bool {
+    /// Records that a fetch of this session has begun, at `now_ms` of the replicas' clock, after a response that was
+    /// sent at `answered_ms`. A follower counts as caught up now in its idle partitions, which fetches skip because they
+    /// have not changed. If `conditions` differ from the last fetch's, all partitions are read again, and this returns true.
+    pub(crate) fn on_fetch(
+        &mut self,
+        conditions: Conditions,
+        now_ms: i64,
+        answered_ms: Option<i64>,
+    ) -> bool {
         let before = self.watching.conditions.replace(conditions);
         let is_changed = before.is_some() && before != self.watching.conditions;
         if is_changed {
             (0..self.len()).for_each(|index| self.wake(index));
         }
-        self.watching.clock.set(now_ms);
+        self.watching.clock.set(now_ms, answered_ms);
         is_changed
     }
 

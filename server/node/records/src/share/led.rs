@@ -45,7 +45,7 @@ type OnEnd = Box<dyn Fn(&LedPartition) + Send + Sync>;
 pub(crate) struct LedPartition {
     pub(super) context: Arc<Context>,
     pub(super) key: SharePartitionKey,
-    pub(super) partition: Arc<Partition>,
+    pub(crate) partition: Arc<Partition>,
     /// The latest leader epoch up to which this broker is known to have led without a break.
     leader_epoch: AtomicI32,
     /// The leader epoch in which the state was last read from the share coordinator.

@@ -60,8 +60,8 @@ pub(super) static LESSON: Lesson = Lesson {
             title: "The others elect",
             text: "The controller hears no heartbeat for 3 seconds, fences broker 1 and elects another leader in the next \
                    leader epoch. Broker 1 cannot hear of it: look at what it believes. But its session with the \
-                   controller has expired on its side too, and from then on it refuses acks=0 and acks=1, which need \
-                   no other replica. (Apache Kafka's leader goes on acknowledging them until it hears of the new \
+                   controller has expired on its side too, and no follower fetches from it, so from then on it refuses \
+                   writes. (Apache Kafka's leader goes on acknowledging acks=1 until it hears of the new \
                    epoch: more dirty writes, lost the same way.)",
             acts: Vec::new,
             check: |seen| {

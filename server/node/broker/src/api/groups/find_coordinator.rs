@@ -20,7 +20,7 @@ use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use crate::api::cluster_nodes::nodes;
+use crate::api::leaders::Leaders;
 use crate::node::GroupsPart;
 
 /// From this version on a request asks for any number of keys (KIP-699).
@@ -33,7 +33,7 @@ const SHARE: i8 = 2;
 /// From this version on a request may have that key type.
 const SHARE_KEYS: i16 = 6;
 
-/// Finds coordinators. The first question has their internal topic made, and is answered when it is there.
+/// Finds coordinators. The first question has their internal topic made, and waits a little for it.
 pub(super) fn handle(
     part: &Arc<GroupsPart>,
     ctx: &RequestContext,
@@ -59,10 +59,9 @@ pub(super) fn handle(
     }
     let (part, ctx) = (Arc::clone(part), ctx.clone());
     let made = async move {
-        let made = part.stop.until_set(part.auto_topics.ensure(topic)).await;
-        if let Some(Err(error)) = made {
-            tracing::warn!(topic, %error, "cannot create the coordinator's internal topic");
-        }
+        part.stop
+            .until_set(part.auto_topics.create_and_wait(&[topic]))
+            .await;
         respond(&part, &ctx, request)
     };
     Reply::Parked(made.boxed())
@@ -179,17 +178,18 @@ fn find(
 ) -> Result<Node, ResponseError> {
     let resource = resource(ctx, key_type, key).ok_or(ResponseError::InvalidRequest)?;
     part.authorizer.check(ctx, resource)?;
-    let image = part.controller.image();
-    let leader = match key_type {
+    let leaders = Leaders::new(&part.controller, &part.replicas);
+    let leader = leaders.coordinator(|image| match key_type {
         GROUP => image
             .partition(OFFSETS_TOPIC, part.groups.partition_for(key))
             .and_then(|partition| partition.leader),
         SHARE => share_partition(key)
-            .and_then(|key| highwater_share_coordinator::coordinator_of(&image, &key)),
-        _ => coordinator_of(&image, key),
-    };
+            .and_then(|key| highwater_share_coordinator::coordinator_of(image, &key)),
+        _ => coordinator_of(image, key),
+    });
     let leader = leader.ok_or(ResponseError::CoordinatorNotAvailable)?;
-    nodes(&part.controller, ctx, &image, false)
+    leaders
+        .nodes(ctx)
         .into_iter()
         .find(|node| node.id.0 == leader.0)
         .ok_or(ResponseError::CoordinatorNotAvailable)

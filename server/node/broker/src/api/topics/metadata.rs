@@ -7,7 +7,7 @@ use highwater_authorizer::{Authorizer, Purpose, Resource};
 use highwater_diagnosis::{About, Address, What};
 use highwater_network::RequestContext;
 use highwater_records::advertised::node;
-use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage, topic_name};
+use highwater_replication::cluster::{ClusterImage, TopicImage, topic_name};
 use highwater_storage::TopicId;
 use highwater_wire::{CloseReason, Reply, ResponseBody};
 use kafka_protocol::ResponseError;
@@ -19,8 +19,10 @@ use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse};
 use tokio::time::timeout_at;
 
 use super::mutation_quota;
+use super::stranded::is_stranded;
 use crate::api::cluster_nodes::{broker_ids, nodes, offline_replicas, reachable};
 use crate::api::coordinator_answer::text;
+use crate::api::leaders::Leaders;
 use crate::node::ClusterPart;
 
 /// A client that asks for more topics at once is probably no producer, and is not recorded for each.
@@ -48,6 +50,10 @@ pub(super) fn handle(
         return refuse(ctx, &request, error);
     }
     let response = describe(part, ctx, &request);
+    if is_stranded(part, ctx, &response.topics) {
+        tracing::debug!(peer = %ctx.peer, "closing a connection, so that its client asks a broker that is not cut off");
+        return Reply::Close(CloseReason::FailedWithoutResponse);
+    }
     let unknown = response
         .topics
         .iter()
@@ -164,13 +170,14 @@ fn describe(
     ctx: &RequestContext,
     request: &MetadataRequest,
 ) -> MetadataResponse {
-    let image = part.controller.image();
-    let nodes = nodes(&part.controller, ctx, &image, false);
+    let leaders = Leaders::new(&part.controller, &part.replicas);
+    let (image, mut listed) = (&leaders.image, leaders.nodes(ctx));
     let view = View {
         ctx,
         authorizer: &part.authorizer,
-        reachable: reachable(&nodes),
-        image: &image,
+        reachable: reachable(&listed),
+        image,
+        leaders: &leaders,
         with_operations: request.include_topic_authorized_operations,
     };
     let topics = match &request.topics {
@@ -183,9 +190,15 @@ fn describe(
         }
         Some(topics) => view.topics_by_name(topics, || creates_topics(part, request)),
     };
-    let kept = part.failovers.take_kept(ctx, request, &image, &topics);
-    let kept = (kept.into_iter()).filter_map(|id| node(&part.controller, ctx, image.broker(id)?));
-    let brokers = nodes.into_iter().chain(kept).map(|node| {
+    let kept = part.failovers.take_kept(ctx, request, image, &topics);
+    if listed.is_empty() {
+        // A client that is given no broker may forget all that it knows, and never connect again.
+        listed = nodes(&part.controller, ctx, image, true);
+    } else {
+        let kept = kept.into_iter().filter(|id| !view.reachable.contains(id));
+        listed.extend(kept.filter_map(|id| node(&part.controller, ctx, image.broker(id)?)));
+    }
+    let brokers = listed.into_iter().map(|node| {
         MetadataResponseBroker::default()
             .with_node_id(node.id)
             .with_host(node.host)
@@ -239,6 +252,7 @@ struct View<'a> {
     ctx: &'a RequestContext,
     authorizer: &'a Authorizer,
     image: &'a Arc<ClusterImage>,
+    leaders: &'a Leaders<'a>,
     /// Brokers that this client can reach.
     reachable: HashSet<highwater_storage::BrokerId>,
     with_operations: bool,
@@ -343,17 +357,18 @@ impl View<'_> {
     }
 
     fn topic(&self, topic: &TopicImage) -> MetadataResponseTopic {
-        let numbered = (0..).zip(&topic.partitions);
-        let partitions = numbered.map(|(index, partition)| self.partition(index, partition));
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        partitions.extend((0..).map_while(|index| self.partition(topic, index)));
         let response = MetadataResponseTopic::default()
             .with_name(Some(text(&topic.name).into()))
             .with_topic_id(topic.id.0)
             .with_is_internal(topic_name::is_internal(&topic.name))
-            .with_partitions(partitions.collect());
+            .with_partitions(partitions);
         self.with_operations(&topic.name, response)
     }
 
-    fn partition(&self, index: i32, partition: &PartitionImage) -> MetadataResponsePartition {
+    fn partition(&self, topic: &TopicImage, index: i32) -> Option<MetadataResponsePartition> {
+        let (partition, image) = self.leaders.partition(topic, index)?;
         let reachable = |id: highwater_storage::BrokerId| self.reachable.contains(&id);
         let mut replicas = broker_ids(&partition.replicas);
         let mut isr = broker_ids(&partition.isr);
@@ -375,13 +390,14 @@ impl View<'_> {
                 error = Some(ResponseError::ReplicaNotAvailable);
             }
         }
-        MetadataResponsePartition::default()
+        let response = MetadataResponsePartition::default()
             .with_error_code(error.map_or(0, |error| error.code()))
             .with_partition_index(index)
             .with_leader_id(BrokerId(leader.map_or(-1, |leader| leader.0)))
             .with_leader_epoch(partition.leader_epoch.0)
             .with_replica_nodes(replicas)
             .with_isr_nodes(isr)
-            .with_offline_replicas(offline_replicas(self.image, partition))
+            .with_offline_replicas(offline_replicas(image, partition));
+        Some(response)
     }
 }

@@ -30,6 +30,8 @@ const MAX_BYTES_FOR_READ_AHEAD: usize = 16 << 20;
 pub(super) struct Reader {
     /// The follower's broker id and broker epoch; `None` for a consumer.
     pub follower: Option<(BrokerId, BrokerEpoch)>,
+    /// When the follower's previous fetch on this connection was answered, by the clock of the replicas.
+    pub answered_ms: Option<i64>,
     /// Whether a partition's limit of 0 bytes says that the follower cannot append to it.
     pub reports_blocked: bool,
     /// The offset up to which the reader may see records.
@@ -349,7 +351,7 @@ fn read(
                 is_first_look: pass == Pass::First,
             };
             let can_append = !reader.reports_blocked || target.max_bytes != 0;
-            partition.serve_follower(request, follower, can_append)
+            partition.serve_follower(request, follower, can_append, reader.answered_ms)
         }
     };
     read.map_err(|error| {

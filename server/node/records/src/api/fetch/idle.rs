@@ -22,6 +22,7 @@ impl Fetch {
         };
         let Reader {
             follower,
+            answered_ms,
             reports_blocked: _,
             isolation,
             leader_only,
@@ -43,7 +44,11 @@ impl Fetch {
             may_be_cut_off: follower.is_none() && self.part.replicas.context().is_session_expired(),
         };
         let mut session = session.lock();
-        if session.on_fetch(conditions, self.part.replicas.context().now_ms()) {
+        if session.on_fetch(
+            conditions,
+            self.part.replicas.context().now_ms(),
+            *answered_ms,
+        ) {
             *targets = session.targets();
         }
         self.has_idle = session.has_idle();

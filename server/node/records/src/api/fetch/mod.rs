@@ -25,6 +25,7 @@ mod notes;
 mod quota;
 mod response;
 mod splice;
+mod without_session;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -86,8 +87,9 @@ pub fn decode_and_handle(
 /// Handles a Fetch request: updates its session and evaluates it. Answers at once if that suffices, and otherwise parks
 /// the request to wait for records or to read them from disk.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) -> Reply {
-    let reader = reader(&request, ctx.api_version);
+    let mut reader = reader(&request, ctx.api_version);
     if let Some((follower, _)) = reader.follower {
+        reader.answered_ms = *ctx.session.fetches().answered_ms.lock();
         note_disks(part, ctx, follower, &request);
     }
     let mut fetch = Fetch {
@@ -273,7 +275,7 @@ impl Fetch {
     /// client disconnects or sends the session's next fetch, when the fetch gives way to another request, when memory is
     /// short, and when the broker stops.
     async fn wait(&mut self, context: &mut FetchContext) -> Evaluation {
-        let notify = Arc::new(Notify::new());
+        let (notify, parked_at) = (Arc::new(Notify::new()), clock::now());
         loop {
             let is_latest = self.add_changed(context, &notify);
             // Registered before the evaluation, so that no move falls between the two. Registered anew after each
@@ -288,9 +290,15 @@ impl Fetch {
             let early_answers = self.ctx.session.early_answers();
             let notified = pin!(notify.notified());
             let moved = early_answers.until_in_the_way(self.may_answer_early, notified);
-            let moved = tokio::time::timeout_at(self.deadline, moved);
+            let due_at = self.due_at(parked_at);
+            let moved = tokio::time::timeout_at(due_at, moved);
             let moved = self.part.stop.until_set(self.ctx.session.long_poll(moved));
-            let is_over = !matches!(moved.await, Some(Some(Ok(Some(())))));
+            let is_over = match moved.await {
+                Some(Some(Ok(Some(())))) => false,
+                // The broker's session may have been renewed.
+                Some(Some(Err(_))) => self.due_at(parked_at) <= due_at,
+                _ => true,
+            };
             // With `min_bytes` of 1, nearly every wake-up brings records, so evaluate before registering again.
             if is_over || self.limits.min_bytes <= 1 {
                 self.add_changed(context, &notify);
@@ -335,7 +343,8 @@ impl Fetch {
 
     /// Encodes the response, subject to the client's fetch quota. A client that is over its quota gets an empty
     /// response with a throttle time instead of the records.
-    fn answer(&self, context: FetchContext, evaluation: Evaluation) -> ResponseBody {
+    fn answer(&self, context: FetchContext, mut evaluation: Evaluation) -> ResponseBody {
+        self.refuse_if_cut_off(context.targets(), &mut evaluation);
         let Some(allowance) = &self.ctx.allowance else {
             return self.send(context, evaluation, 0);
         };
@@ -370,6 +379,10 @@ impl Fetch {
         let from_follower = self.reader.follower.is_some();
         evaluation.count_as_sent(from_follower);
         self.note_high_watermarks(&evaluation);
+        if from_follower {
+            let answered_ms = self.part.replicas.context().now_ms();
+            *self.ctx.session.fetches().answered_ms.lock() = Some(answered_ms);
+        }
         let now_ms = clock::now_ms();
         if !from_follower && self.is_observed {
             self.move_cursors(context.targets(), &evaluation, Stage::Answered, now_ms);
@@ -403,6 +416,7 @@ fn reader(request: &FetchRequest, version: i16) -> Reader {
     };
     Reader {
         follower: (replica_id >= 0).then_some((BrokerId(replica_id), broker_epoch)),
+        answered_ms: None,
         reports_blocked: request.unknown_tagged_fields.contains_key(&ROOM_TAG),
         isolation: isolation(replica_id, request.isolation_level),
         leader_only: version < RACK_ID_FROM,

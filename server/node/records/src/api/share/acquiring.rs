@@ -10,6 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::select_all;
 use highwater_authorizer::Resource;
+use highwater_error_code::ErrorCode;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;
 use highwater_share::{Acquired, Demand, Failure, Member, SessionPartition};
@@ -253,6 +254,17 @@ impl Fetch {
             self.take_back();
         }
         next
+    }
+
+    /// Sends the member away from each leader that is cut off, and that has had no records for it.
+    pub(super) fn refuse_if_cut_off(&mut self) {
+        for target in &mut self.targets {
+            if let Some(led) = target.led.as_ref().filter(|_| target.acquired.is_empty())
+                && let Err(error) = led.partition.check_not_cut_off()
+            {
+                target.failure.get_or_insert(bare(error.error_code()));
+            }
+        }
     }
 
     /// Makes the records that this fetch has acquired available again, without counting their delivery, and drops them

@@ -119,7 +119,7 @@ macro_rules! put_partitions {
 use put_partitions;
 
 /// The leader id and epoch that a response carries beside `error_code`: the current ones if the error points to another
-/// leader, -1 if the partition is unknown, and zero otherwise.
+/// leader, -1 if this broker knows none, and zero otherwise.
 fn leader_hint(
     leaders: &mut CurrentLeaders<'_>,
     (topic_id, index): TopicIdPartition,

@@ -207,6 +207,7 @@ impl Fetch {
     /// Encodes the response: the acquired records, the errors, and the outcomes in `acknowledged`. A partition with
     /// nothing to report is left out. If there are records, the response keeps this fetch alive until it is sent.
     fn answer(mut self, acknowledged: Vec<(TopicIdPartition, Option<Failure>)>) -> ResponseBody {
+        self.refuse_if_cut_off();
         let (part, ctx) = (&self.part, &self.ctx);
         let (mut partitions, mut changed) = (BTreeMap::new(), BTreeMap::new());
         let mut bytes = 0;

@@ -1,0 +1,158 @@
+//! What a leader serves once its session with the controller has ended.
+
+use std::time::Duration;
+
+use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
+use compat_tests::process::eventually;
+use compat_tests::raw::{Connection, ShareSession, code, produce_request};
+
+use crate::librdkafka;
+use crate::support::{
+    LATEST, LONG, fetch, offset_at, one, produce, produce_all, produce_later,
+    wait_for_end_of_session,
+};
+
+const TOPIC: &str = "orders";
+const CONTROLLER: i32 = 3001;
+/// Longer than any test.
+const FOR_EVER: Duration = Duration::from_secs(3600);
+
+fn options() -> ClusterOptions {
+    let options = ClusterOptions::new().with_controller_apart().with_network();
+    options.set("broker.session.timeout.ms", 3000)
+}
+
+/// Broker 1 leads, and has committed the record "first".
+fn start(cluster: &Cluster) -> Connection {
+    cluster.create_topic(TOPIC, &[&[1, 2, 3]], &[]);
+    let mut connection = cluster.connect(1).unwrap();
+    produce_all(&mut connection, TOPIC, "first");
+    connection
+}
+
+/// The partition is idle, so the followers' fetch sessions skip it.
+#[test]
+fn followers_confirm_a_leader_however_long_their_fetches_want_to_wait() {
+    let options = (options().set("replica.fetch.wait.max.ms", FOR_EVER.as_millis() / 4))
+        .set("replica.socket.timeout.ms", FOR_EVER.as_millis())
+        .set("replica.lag.time.max.ms", FOR_EVER.as_millis());
+    for_highwater_cluster(&options, |cluster| {
+        let mut connection = start(cluster);
+        cluster.kill(CONTROLLER).unwrap();
+        wait_for_end_of_session(cluster, 1);
+        // Until whatever the write has confirmed is too old.
+        std::thread::sleep(Duration::from_secs(2));
+        eventually(Cluster::PATIENCE, "the latest offset", || {
+            (offset_at(&mut connection, TOPIC, LATEST) == (code::NONE, 1)).then_some(())
+        });
+
+        cluster.pause(3).unwrap();
+        eventually(
+            Cluster::PATIENCE,
+            "one silent follower is enough to refuse",
+            || {
+                let (error, _) = offset_at(&mut connection, TOPIC, LATEST);
+                (error == code::NOT_LEADER_OR_FOLLOWER).then_some(())
+            },
+        );
+        cluster.resume(3).unwrap();
+        eventually(Cluster::PATIENCE, "acks=1 is taken again", || {
+            let reply = produce(&mut connection, TOPIC, 1, LONG, one("again"));
+            (reply.error_code == code::NONE).then_some(())
+        });
+    });
+}
+
+#[test]
+fn a_leader_that_was_frozen_takes_no_write_from_its_socket() {
+    for_highwater_cluster(&options(), |cluster| {
+        let mut connection = start(cluster);
+        cluster.pause(1).unwrap();
+        cluster.network().unwrap().cut(1, CONTROLLER);
+        cluster.wait_for_partition(TOPIC, 0, "another leader", |view| view.leader > 1);
+        let request = produce_request(TOPIC, vec![(0, one("lost"))]).with_acks(1);
+        let mut send = || connection.send(11, &request).unwrap();
+        let sent = [send(), send(), send()];
+        cluster.resume(1).unwrap();
+        for _ in sent {
+            let reply = connection
+                .receive::<kafka_protocol::messages::ProduceRequest>(11)
+                .unwrap();
+            let partition = &reply.responses[0].partition_responses[0];
+            assert_eq!(partition.error_code, code::NOT_LEADER_OR_FOLLOWER);
+            assert_eq!(
+                partition.current_leader.leader_id, -1,
+                "it does not name itself"
+            );
+        }
+    });
+}
+
+#[test]
+fn an_isolated_leader_serves_what_is_committed_and_sends_its_clients_away() {
+    for_highwater_cluster(&options(), |cluster| {
+        let mut connection = start(cluster);
+        let topic_id = cluster.metadata(1, &[TOPIC]).unwrap().topics[0].topic_id;
+        let reader = librdkafka::read_later(cluster, TOPIC, 2);
+        cluster
+            .network()
+            .unwrap()
+            .partition(&[1], &[2, 3, CONTROLLER]);
+        let waiting = produce_later(cluster, 1, TOPIC, -1, FOR_EVER, one("uncommitted"));
+        assert_eq!(
+            waiting.join().unwrap().error_code,
+            code::NOT_LEADER_OR_FOLLOWER
+        );
+        let reply = produce(&mut connection, TOPIC, -1, LONG, one("refused"));
+        assert_eq!(
+            (reply.error_code, reply.base_offset),
+            (code::NOT_LEADER_OR_FOLLOWER, -1)
+        );
+
+        assert!(!fetch(&mut connection, TOPIC, 0).records.unwrap().is_empty());
+        // The second answer lets a consumer find the end of the partition.
+        let errors = [(); 3].map(|()| fetch(&mut connection, TOPIC, 1).error_code);
+        assert_eq!(
+            errors,
+            [
+                code::NOT_LEADER_OR_FOLLOWER,
+                code::NONE,
+                code::NOT_LEADER_OR_FOLLOWER
+            ]
+        );
+        let shared = ShareSession::new("g", "m").fetch(&mut connection, &[(topic_id, 0)], &[]);
+        assert_eq!(
+            shared.unwrap().responses[0].partitions[0].error_code,
+            code::NOT_LEADER_OR_FOLLOWER
+        );
+        assert_eq!(cluster.partition(1, TOPIC, 0).unwrap().leader, 1);
+
+        let view = cluster
+            .wait_for_partition_via(&[2, 3], TOPIC, 0, "another leader", |view| view.leader > 1);
+        eventually(Cluster::PATIENCE, "the new leader takes a write", || {
+            let reply = produce(
+                &mut cluster.connect(view.leader).ok()?,
+                TOPIC,
+                -1,
+                LONG,
+                one("second"),
+            );
+            (reply.error_code == code::NONE).then_some(())
+        });
+        assert_eq!(reader.join().unwrap(), ["first", "second"]);
+    });
+}
+
+#[test]
+fn a_leader_that_is_its_whole_isr_still_commits() {
+    for_highwater_cluster(&options(), |cluster| {
+        cluster.create_topic(TOPIC, &[&[1, 2]], &[("min.insync.replicas", "1")]);
+        cluster.kill(2).unwrap();
+        cluster.wait_for_partition(TOPIC, 0, "the follower leaves", |view| view.isr == [1]);
+        cluster.kill(CONTROLLER).unwrap();
+        wait_for_end_of_session(cluster, 1);
+        let mut connection = cluster.connect(1).unwrap();
+        assert_eq!(produce_all(&mut connection, TOPIC, "first"), 0);
+        assert_eq!(fetch(&mut connection, TOPIC, 1).error_code, code::NONE);
+    });
+}

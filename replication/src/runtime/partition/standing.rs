@@ -1,0 +1,81 @@
+//! Applies [the rule for a leader without a session](crate::state::confirmation). It never takes the role lock, since a
+//! broker whose disk hangs has no session either.
+
+use highwater_storage::{BrokerId, LeaderEpoch};
+
+use super::role::{Partition, Role};
+use super::view::PartitionView;
+use crate::runtime::error::PartitionError;
+use crate::state::confirmation::{Confirmations, Members, Standing};
+
+/// What a leader's standing is judged by.
+#[derive(Debug, Default)]
+pub(super) struct Evidence {
+    /// As of the published view.
+    members: Members,
+    confirmations: Confirmations,
+}
+
+impl Partition {
+    /// Copies the ISR of `role`, which is about to be published.
+    pub(super) fn note_members(&self, role: &Role) {
+        let members = role.replica.as_leader().map(Members::of);
+        self.evidence.lock().members = members.unwrap_or_default();
+    }
+
+    /// See [`Confirmations::on_fetch`].
+    pub(super) fn note_follower(
+        &self,
+        follower: BrokerId,
+        leader_epoch: LeaderEpoch,
+        answered_ms: Option<i64>,
+    ) {
+        (self.evidence.lock().confirmations).on_fetch(follower, leader_epoch, answered_ms);
+    }
+
+    /// Nobody else can lead while the broker has its session, or if there is no other replica.
+    fn standing(&self, view: &PartitionView) -> Standing {
+        if !view.leads_followers() || !self.context.is_session_expired() {
+            return Standing::Confirmed;
+        }
+        let mut evidence = self.evidence.lock();
+        let Evidence {
+            members,
+            confirmations,
+        } = &mut *evidence;
+        for idle in &*self.idle_followers.lock() {
+            confirmations.on_idle_fetch(idle.replica, idle.last_fetch().answered_ms);
+        }
+        let now_ms = self.context.now_ms();
+        match self.context.session_timeout_ms() {
+            Some(patience_ms) => {
+                confirmations.standing(view.leader_epoch, members, patience_ms, now_ms)
+            }
+            None => Standing::Unconfirmed,
+        }
+    }
+
+    /// Fails with [`PartitionError::NotLeader`] if another replica may have been elected without this leader's knowing.
+    pub(in crate::runtime) fn check_confirmed(
+        &self,
+        view: &PartitionView,
+    ) -> Result<(), PartitionError> {
+        match self.standing(view) {
+            Standing::Confirmed => Ok(()),
+            Standing::Unconfirmed | Standing::CutOff => Err(view.not_leader()),
+        }
+    }
+
+    /// Checks that it is of use for a client to wait for this leader's next commit.
+    ///
+    /// # Errors
+    /// [`PartitionError::NotLeader`] if this leader hears neither a controller nor the followers that it needs.
+    #[doc(hidden)]
+    pub fn check_not_cut_off(&self) -> Result<(), PartitionError> {
+        let view = self.view.load();
+        match self.standing(&view) {
+            Standing::Confirmed | Standing::Unconfirmed => Ok(()),
+            Standing::CutOff => Err(view.not_leader()),
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! What must hold after every event, one file each.
 
 mod candidate_completeness;
+mod confirmed_leader;
 mod consistent_reads;
 mod enough_copies;
 mod follower_reads;
@@ -44,6 +45,7 @@ const OF_A_STATE: &[&dyn Invariant] = &[
     &follower_reads::FollowerReads,
     &membership::Membership,
     &leader_minimum::LeaderMinimum,
+    &confirmed_leader::ConfirmedLeader,
 ];
 
 /// All of them, for one run. An error names the first that does not hold, and says what is wrong.
@@ -101,7 +103,7 @@ fn registered(world: &World, id: BrokerId) -> Option<&Broker> {
 }
 
 /// min.insync.replicas, or the number of original replicas that can be in sync at all if that is smaller.
-fn effective_min_isr(world: &World, partition: &PartitionImage) -> usize {
+pub(crate) fn effective_min_isr(world: &World, partition: &PartitionImage) -> usize {
     world
         .min_isr()
         .min(original_voters(world, partition).len().max(1))

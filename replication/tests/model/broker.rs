@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::state::commit::Acks;
+use highwater_replication::state::confirmation::Confirmations;
 use highwater_replication::state::follower::FollowerState;
 use highwater_replication::state::isr::IsrProposal;
 use highwater_replication::state::leader::LeaderConfig;
@@ -82,6 +83,8 @@ pub(crate) struct Run {
     pub(crate) validated_epoch: Option<LeaderEpoch>,
     /// The connection to the leader, with the broker it goes to.
     pub(crate) fetch_connection: Option<Channel>,
+    /// When the last answer on it was sent.
+    pub(crate) answered_ms: Option<i64>,
     /// Whether an answer is awaited on it.
     pub(crate) awaits_leader: bool,
     pub(crate) question: Question,
@@ -91,6 +94,7 @@ pub(crate) struct Run {
     pub(crate) alter: Option<Channel>,
     /// The connection on which a heartbeat or a registration is on its way.
     pub(crate) heartbeat: Option<Channel>,
+    pub(crate) confirmations: Confirmations,
     pub(crate) parked: Vec<Parked>,
     /// Whether parked produces are looked at only later.
     pub(crate) holds_parked: bool,
@@ -115,11 +119,13 @@ impl Run {
             follower: None,
             validated_epoch: None,
             fetch_connection: None,
+            answered_ms: None,
             awaits_leader: false,
             question: Question::Records,
             proposal: None,
             alter: None,
             heartbeat: None,
+            confirmations: Confirmations::default(),
             parked: Vec::new(),
             holds_parked: false,
         }

@@ -67,6 +67,7 @@ impl Broker {
                     fetch_offset: position.fetch_offset,
                     log_start_offset,
                 },
+                answered_ms: run.fetch_connection.and(run.answered_ms),
             },
             Question::LogEnd(end) => Body::ListOffset { leader_epoch, end },
             Question::EpochEnd(epoch) => Body::EpochEnd {
@@ -81,6 +82,7 @@ impl Broker {
             .filter(|channel| channel.to == to)
             .unwrap_or_else(|| network.connect(Purpose::Fetch, Node::Broker(id), to));
         run.fetch_connection = Some(channel);
+        run.answered_ms = None;
         run.awaits_leader = true;
         network.send(channel, body);
         true
@@ -97,6 +99,9 @@ impl Broker {
         let Some(run) = &mut self.run else { return };
         if run.fetch_connection == Some(channel.back()) {
             run.awaits_leader = false;
+            if let Body::Fetched { answered_ms, .. } = body {
+                run.answered_ms = answered_ms;
+            }
         }
         let Some(follower) = &run.follower else {
             return;
@@ -108,6 +113,7 @@ impl Broker {
                 answer,
                 leader_high_watermark,
                 records,
+                ..
             } => {
                 let sent = if around.is_off(Rule::StaleAnswer) {
                     follower.position()

@@ -43,6 +43,8 @@ pub(crate) struct History {
     /// Who leads in each leader epoch, and who appended in it.
     leaders: BTreeMap<LeaderEpoch, BrokerId>,
     writers: BTreeMap<LeaderEpoch, BrokerId>,
+    /// When each leader epoch began on its leader, if the setup has confirmations.
+    pub(crate) led_since_ms: BTreeMap<LeaderEpoch, i64>,
     /// What must never be, seen at the moment when it happened.
     pub(crate) violations: Vec<String>,
 }

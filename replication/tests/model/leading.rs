@@ -6,6 +6,7 @@ use highwater_replication::cluster::ClusterImage;
 use highwater_replication::state::alter_partition::{
     AlterPartitionError, AlteredPartition, ErrorAction,
 };
+use highwater_replication::state::confirmation::{Members, Standing};
 use highwater_replication::state::fencing::check_leader_epoch;
 use highwater_replication::state::fetch_position::{PositionVerdict, judge_position};
 use highwater_replication::state::follower::{FetchAnswer, FetchPosition, LeaderError};
@@ -21,6 +22,7 @@ use super::errors::{fence_error, refusal_error};
 use super::message::{Body, Channel, LogEnd, Node, Purpose};
 use super::rules::Rule;
 use super::setup::join;
+use super::world::World;
 
 /// Calls a method of the leader's state with everything it looks at. Gives `None` when the broker does not lead.
 macro_rules! ask_leader {
@@ -111,7 +113,11 @@ impl Broker {
         around: &mut Around<'_>,
     ) {
         let reply = match body {
-            Body::Fetch { position, fetch } => self.on_fetch(position, fetch, around),
+            Body::Fetch {
+                position,
+                fetch,
+                answered_ms,
+            } => self.on_fetch(position, fetch, answered_ms, around),
             Body::ListOffset { leader_epoch, end } => Body::ListedOffset {
                 leader_epoch,
                 end,
@@ -139,6 +145,7 @@ impl Broker {
         &mut self,
         sent: FetchPosition,
         fetch: FollowerFetch,
+        answered_ms: Option<i64>,
         around: &mut Around<'_>,
     ) -> Body {
         let leader_high_watermark = self.log.high_watermark();
@@ -159,12 +166,42 @@ impl Broker {
             Ok(Some(diverging)) => FetchAnswer::Diverging(diverging),
             Err(error) => FetchAnswer::Error(error),
         };
+        let now_ms = around.setup.confirmations.then_some(around.now_ms);
+        if let (Some(run), Some(_)) = (&mut self.run, now_ms)
+            && !matches!(answer, FetchAnswer::Error(_))
+        {
+            let answered_ms = if around.is_off(Rule::ConfirmingResponse) {
+                now_ms
+            } else {
+                answered_ms
+            };
+            (run.confirmations).on_fetch(fetch.replica, run.replica.leader_epoch(), answered_ms);
+        }
         Body::Fetched {
             sent,
             answer,
             leader_high_watermark,
             records,
+            answered_ms: now_ms,
         }
+    }
+
+    /// Whether it leads, and would serve as usual without a session.
+    pub(crate) fn is_confirmed(&self, world: &World) -> bool {
+        let (Some(run), Some(leader)) = (&self.run, self.leading()) else {
+            return false;
+        };
+        let mut members = Members::of(leader);
+        if world.off == Some(Rule::ConfirmingCandidate) {
+            members
+                .followers
+                .retain(|id| leader.isr().candidate() != Some(*id));
+        }
+        members.has_minimum |= world.off == Some(Rule::ConfirmingMinimum);
+        let (epoch, patience_ms) = (leader.leader_epoch(), world.setup.session_timeout_ms);
+        run.confirmations
+            .standing(epoch, &members, patience_ms, world.now_ms)
+            == Standing::Confirmed
     }
 
     /// The checks of a follower's fetch in Kafka's order; the first three under one lock with what the leader learns.
@@ -228,6 +265,9 @@ impl Broker {
 
     /// The lag timer.
     pub(crate) fn lag_check(&mut self, around: &mut Around<'_>) -> bool {
+        if around.is_off(Rule::LagCheck) {
+            return false;
+        }
         let effects = ask_leader!(self, around, |state, log, moment| {
             state.on_lag_check(log, moment)
         });

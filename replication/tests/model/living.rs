@@ -294,6 +294,12 @@ impl Broker {
         run.fetch_connection = None;
         run.awaits_leader = false;
         let leader_epoch = run.replica.leader_epoch();
+        if around.setup.confirmations {
+            around
+                .history
+                .led_since_ms
+                .insert(leader_epoch, around.now_ms);
+        }
         around
             .history
             .on_begin_to_lead(self.id, leader_epoch, &self.log);

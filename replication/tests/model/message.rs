@@ -98,6 +98,8 @@ pub(crate) enum Body {
     Fetch {
         position: FetchPosition,
         fetch: FollowerFetch,
+        /// When the previous answer on this connection was sent. A real leader remembers that itself.
+        answered_ms: Option<i64>,
     },
     /// The answer to it, with the position that it was for.
     Fetched {
@@ -106,6 +108,8 @@ pub(crate) enum Body {
         /// The leader's high watermark, whatever the answer.
         leader_high_watermark: i64,
         records: Vec<Record>,
+        /// When it was sent, if the setup has confirmations.
+        answered_ms: Option<i64>,
     },
     /// ListOffsets of a follower.
     ListOffset {

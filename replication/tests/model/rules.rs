@@ -31,4 +31,12 @@ pub(crate) enum Rule {
     CommittedMetadata,
     /// A leader ignores metadata that the answer to its proposal has overtaken.
     OlderMetadata,
+    /// A fetch confirms its leader as of the response before it, and not as of its arrival.
+    ConfirmingResponse,
+    /// A replica that is about to join has to confirm the leader too.
+    ConfirmingCandidate,
+    /// An ISR below the minimum confirms no leader.
+    ConfirmingMinimum,
+    /// A follower that lags leaves the ISR. Only availability needs this one.
+    LagCheck,
 }

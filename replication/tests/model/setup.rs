@@ -28,6 +28,8 @@ pub(crate) struct Setup {
     pub(crate) unclean: bool,
     /// Whether brokers report their log ends, so that `recover` elects where nobody has all records for certain.
     pub(crate) reports: bool,
+    /// Whether leaders note which followers confirm them, as they need to without a session.
+    pub(crate) confirmations: bool,
     pub(crate) replica_lag_time_max_ms: i64,
     pub(crate) session_timeout_ms: i64,
     /// `replica.fetch.backoff.ms`.
@@ -69,6 +71,7 @@ impl Default for Setup {
             elr: true,
             unclean: false,
             reports: false,
+            confirmations: false,
             replica_lag_time_max_ms: 10_000,
             session_timeout_ms: 9_000,
             back_off_ms: 1_000,
@@ -119,6 +122,7 @@ impl Setup {
             "min-isr" => self.min_isr = number(value)?,
             "unclean" => self.unclean = switch(value)?,
             "reports" => self.reports = switch(value)?,
+            "confirmations" => self.confirmations = switch(value)?,
             "lag-max" => self.replica_lag_time_max_ms = number(value)?,
             "session" => self.session_timeout_ms = number(value)?,
             "back-off" => self.back_off_ms = number(value)?,

@@ -8,7 +8,9 @@ use super::message::{Body, Channel, LogEnd};
 pub(crate) fn told(channel: Channel, body: &Body) -> String {
     let Channel { from, to, .. } = channel;
     let what = match body {
-        Body::Fetch { position, fetch } => {
+        Body::Fetch {
+            position, fetch, ..
+        } => {
             format!("{}, broker epoch {}", at(position), fetch.broker_epoch)
         }
         Body::Fetched {

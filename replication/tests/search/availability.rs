@@ -1,9 +1,11 @@
 //! Checks that the partition takes writes.
 
 use highwater_replication::state::commit::Acks;
+use highwater_storage::BrokerId;
 
 use crate::event::{self, Event};
 use crate::fingerprint::Identified;
+use crate::invariants::effective_min_isr;
 use crate::model::metadata::partition;
 use crate::model::world::World;
 use crate::scope::Scope;
@@ -29,16 +31,18 @@ pub(crate) fn check_admits_writes(state: &State) -> Result<(), Violation> {
 }
 
 /// Checks that, without further faults and without an operator, a new write is acknowledged, the replicas get in sync,
-/// and a reassignment ends.
+/// and a reassignment ends. The follower `stranded` never reaches its leader, though it may lead.
 pub(crate) fn check_recovers(
     state: State,
     scope: &Scope,
+    stranded: Option<BrokerId>,
     shapes: &mut Shapes,
 ) -> Result<(), Violation> {
     let last_old_value = state.world.last_value;
     let mut recovery = Recovery {
         present: Identified::new(state, None, shapes),
         scope,
+        stranded,
         shapes,
     };
     let mut time_outs = 0;
@@ -49,11 +53,14 @@ pub(crate) fn check_recovers(
             recovery.settle()?;
         }
         let state = &recovery.present.state;
-        let Some(wrong) = shortcoming(&state.world, scope, last_old_value) else {
+        let Some(wrong) = shortcoming(&state.world, scope, stranded, last_old_value) else {
             return Ok(());
         };
         if time_outs == MAX_TIME_OUTS {
-            return Err(state.violation(format!("recovery: {wrong}")));
+            let without = stranded.map(|id| format!(" while {id} cannot fetch"));
+            return Err(
+                state.violation(format!("recovery{}: {wrong}", without.unwrap_or_default()))
+            );
         }
         time_outs += 1;
         recovery.take(&Event::of("time-out"))?;
@@ -61,17 +68,33 @@ pub(crate) fn check_recovers(
 }
 
 /// What the partition still lacks to have recovered.
-fn shortcoming(world: &World, scope: &Scope, last_old_value: u32) -> Option<String> {
+fn shortcoming(
+    world: &World,
+    scope: &Scope,
+    stranded: Option<BrokerId>,
+    last_old_value: u32,
+) -> Option<String> {
     let partition = partition(world.metadata.latest());
+    let stranded =
+        stranded.filter(|id| partition.leader != Some(*id) && partition.replicas.contains(id));
+    let is_lost = |id: &BrokerId| scope.gone.contains(id) || stranded == Some(*id);
     let mut acked = world.history.acked.values();
     if !acked.any(|record| record.value > last_old_value) {
-        return Some("no write is acknowledged after the faults have stopped".to_owned());
+        let mut voters = partition.replicas.clone();
+        voters.retain(|id| !world.setup.observers.contains(id));
+        let left = voters.iter().filter(|id| !is_lost(id)).count();
+        let is_needed = stranded.is_some() && left < effective_min_isr(world, partition);
+        return (!is_needed)
+            .then(|| "no write is acknowledged after the faults have stopped".to_owned());
     }
-    for id in partition
-        .replicas
-        .iter()
-        .filter(|id| !scope.gone.contains(id))
+    if let Some(leader) = partition.leader
+        && world.setup.confirmations
+        && partition.isr.len() > 1
+        && !world.brokers[&leader].is_confirmed(world)
     {
+        return Some(format!("the followers of {leader} do not confirm it"));
+    }
+    for id in partition.replicas.iter().filter(|id| !is_lost(id)) {
         if !partition.isr.contains(id) && !world.setup.observers.contains(id) {
             return Some(format!("broker {id} does not join the ISR"));
         }
@@ -85,16 +108,34 @@ fn shortcoming(world: &World, scope: &Scope, last_old_value: u32) -> Option<Stri
         .replicas
         .iter()
         .filter(|id| !removing.contains(id));
-    let (gone, present): (Vec<_>, Vec<_>) = staying.partition(|id| scope.gone.contains(id));
+    let (gone, present): (Vec<_>, Vec<_>) = staying.partition(|id| is_lost(id));
     let needs_gone_broker = gone
         .iter()
         .any(|id| adding.contains(id) || present.len() < world.min_isr());
-    (!is_over && !needs_gone_broker).then(|| "the reassignment does not end".to_owned())
+    // An election completes no reassignment, and the next change would be the follower's joining.
+    let awaits_follower = stranded.is_some() && was_leaderless_last(world);
+    (!is_over && !needs_gone_broker && !awaits_follower)
+        .then(|| "the reassignment does not end".to_owned())
+}
+
+/// Whether the partition had no leader before its last change.
+fn was_leaderless_last(world: &World) -> bool {
+    let mut states = world
+        .metadata
+        .images()
+        .iter()
+        .skip(1)
+        .rev()
+        .map(|image| partition(image));
+    let latest = partition(world.metadata.latest()).partition_epoch;
+    (states.find(|state| state.partition_epoch < latest))
+        .is_some_and(|before| before.leader.is_none())
 }
 
 struct Recovery<'a> {
     present: Identified,
     scope: &'a Scope,
+    stranded: Option<BrokerId>,
     shapes: &'a mut Shapes,
 }
 
@@ -104,7 +145,9 @@ impl Recovery<'_> {
         for _ in 0..MAX_ROUNDS {
             let mut has_changed = false;
             for event in event::ordinary(&self.present.state.world, self.scope, &[]) {
-                has_changed |= self.take(&event)?;
+                if self.stranded.is_none() || event.fetcher() != self.stranded {
+                    has_changed |= self.take(&event)?;
+                }
             }
             if !has_changed {
                 return Ok(());

@@ -48,6 +48,14 @@ impl Event {
         })
     }
 
+    /// The follower that makes a round trip to its leader in this event.
+    pub(crate) fn fetcher(&self) -> Option<BrokerId> {
+        self.0.iter().find_map(|(_, line)| match line {
+            Line::Fetch(id, _) => Some(*id),
+            _ => None,
+        })
+    }
+
     /// Whether the event can take place. A round trip needs a peer that answers at once; otherwise it would leave a late
     /// message behind that no budget bounds.
     pub(crate) fn is_possible(&self, world: &World) -> bool {

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use highwater_storage::BrokerId;
+
 use crate::availability::{check_admits_writes, check_recovers};
 use crate::counterexample::counterexample;
 use crate::event::{self, Event};
@@ -37,7 +39,10 @@ pub(crate) fn explore(scope: &Scope) -> Result<usize, Failure> {
         }
         search.expand(index, &from).map_err(found)?;
     }
-    search.check_recovery().map_err(found)?;
+    search.check_recovery(None).map_err(found)?;
+    for follower in &scope.start.world.setup.brokers {
+        search.check_recovery(Some(*follower)).map_err(found)?;
+    }
     Ok(search.by_fingerprint.len())
 }
 
@@ -46,8 +51,8 @@ struct Visit {
     trace: Trace,
     /// What was left of each budget.
     budgets: Vec<u8>,
-    /// The visits that lead here by an ordinary event.
-    predecessors: Vec<usize>,
+    /// The visits that lead here by an ordinary event, each with the follower that fetches in it.
+    predecessors: Vec<(usize, Option<BrokerId>)>,
     is_known_to_recover: bool,
 }
 
@@ -65,7 +70,9 @@ impl Search<'_> {
         let budgets = self.visits[index].budgets.clone();
         for event in event::ordinary(world, scope, &scope.away) {
             if let Some(next) = self.follow(from, &event, &budgets)? {
-                self.visits[next].predecessors.push(index);
+                self.visits[next]
+                    .predecessors
+                    .push((index, event.fetcher()));
             }
         }
         for event in event::losses(world) {
@@ -124,28 +131,40 @@ impl Search<'_> {
         Ok(index)
     }
 
-    /// Checks that every state recovers. The deepest go first, since each settles the question for all that lead to it.
-    fn check_recovery(&mut self) -> Result<(), Violation> {
+    /// Checks that every state recovers, even if the follower `stranded` never reaches a leader again. The deepest go
+    /// first, since each settles the question for all that lead to it.
+    fn check_recovery(&mut self, stranded: Option<BrokerId>) -> Result<(), Violation> {
+        for visit in &mut self.visits {
+            visit.is_known_to_recover = false;
+        }
         for index in (0..self.visits.len()).rev() {
-            if let Err(violation) = self.check_recovery_of(index) {
+            if let Err(violation) = self.check_recovery_of(index, stranded) {
                 // An earlier state makes a shorter counterexample.
-                (0..index).try_for_each(|earlier| self.check_recovery_of(earlier))?;
+                (0..index).try_for_each(|earlier| self.check_recovery_of(earlier, stranded))?;
                 return Err(violation);
             }
         }
         Ok(())
     }
 
-    fn check_recovery_of(&mut self, index: usize) -> Result<(), Violation> {
+    fn check_recovery_of(
+        &mut self,
+        index: usize,
+        stranded: Option<BrokerId>,
+    ) -> Result<(), Violation> {
         if self.visits[index].is_known_to_recover {
             return Ok(());
         }
         let state = State::replay(self.scope, &self.visits[index].trace)?;
-        check_recovers(state, self.scope, &mut self.shapes)?;
+        check_recovers(state, self.scope, stranded, &mut self.shapes)?;
         let mut recovering = vec![index];
         while let Some(index) = recovering.pop() {
-            self.visits[index].is_known_to_recover = true;
-            recovering.append(&mut self.visits[index].predecessors);
+            let visit = &mut self.visits[index];
+            if !std::mem::replace(&mut visit.is_known_to_recover, true) {
+                let possible = (visit.predecessors.iter())
+                    .filter(|(_, fetcher)| fetcher.is_none() || *fetcher != stranded);
+                recovering.extend(possible.map(|(earlier, _)| *earlier));
+            }
         }
         Ok(())
     }

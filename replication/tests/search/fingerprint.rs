@@ -187,11 +187,13 @@ fn describe(broker: &Broker, metadata_offset: i64) -> String {
         follower,
         validated_epoch,
         fetch_connection,
+        answered_ms,
         awaits_leader,
         question,
         proposal,
         alter,
         heartbeat,
+        confirmations,
         parked,
         holds_parked,
     }) = run
@@ -200,9 +202,17 @@ fn describe(broker: &Broker, metadata_offset: i64) -> String {
     };
     let registration = (incarnation.as_u64_pair(), previous_epoch, epoch, heartbeat);
     let service = (image.is_some(), serves_clients, wants_shutdown, config);
-    let leading = (replica, proposal, alter, parked, holds_parked);
-    // An idle connection has no messages, and is as good as a new one.
+    let leading = (
+        replica,
+        proposal,
+        alter,
+        confirmations,
+        parked,
+        holds_parked,
+    );
+    // An idle connection has no messages, and but for its last answer is as good as a new one.
+    let answered_ms = fetch_connection.and(*answered_ms);
     let awaited = awaits_leader.then_some(fetch_connection);
-    let following = (follower, validated_epoch, awaited, question);
+    let following = (follower, validated_epoch, awaited, answered_ms, question);
     format!("{machine:?}{life:?}{registration:?}{service:?}{leading:?}{following:?}")
 }

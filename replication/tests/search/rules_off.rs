@@ -20,6 +20,9 @@ const NEEDED_BY: &[(Rule, &str)] = &[
     (Rule::AmbiguousProposal, "late_proposal"),
     (Rule::CommittedMetadata, "controller_failover"),
     (Rule::OlderMetadata, "late_proposal"),
+    (Rule::ConfirmingResponse, "confirmed_by_late_fetch"),
+    (Rule::ConfirmingCandidate, "confirmed_with_candidate"),
+    (Rule::ConfirmingMinimum, "confirmed_below_min_isr"),
 ];
 
 #[test]

@@ -5,6 +5,7 @@ use std::fs;
 use crate::event::Event;
 use crate::explore::{Failure, explore};
 use crate::fingerprint::Identified;
+use crate::model::rules::Rule;
 use crate::scope::Scope;
 use crate::shape::Shapes;
 use crate::{scopes, scopes_in};
@@ -86,6 +87,14 @@ fn a_partition_that_takes_no_writes_is_found() {
         let failure = explore(&scope(&text)).expect_err("too few replicas");
         assert!(failure.to_string().contains(expected), "{failure}");
     }
+}
+
+#[test]
+fn a_leader_that_waits_for_ever_for_a_stranded_follower_is_found() {
+    let scope = Scope::parse(ONE_WRITE, Some(Rule::LagCheck)).expect("a scope");
+    let failure = explore(&scope).expect_err("broker 2 stays in the ISR");
+    let expected = "# recovery while 2 cannot fetch: no write";
+    assert!(failure.to_string().contains(expected), "{failure}");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use crate::acts::everyday::{self, Event};
 use crate::acts::{
-    clone, deleted_records, divergence, fairness, few_descriptors, growth, large_offsets,
+    clone, deleted_records, divergence, fairness, few_descriptors, growth, large_offsets, lasting,
     lone_leader, recovery, second_history,
 };
 use crate::cluster::Cluster;
@@ -125,6 +125,7 @@ fn play(seed: u64, options: Options) {
     match rng.u8(..16) {
         0 | 1 => clone::play(&cluster, rng),
         2 => lone_leader::play(&cluster),
+        3 | 4 => lasting::play(&cluster, rng),
         _ => {}
     }
     stop_and_compare(&cluster);

@@ -34,6 +34,12 @@ fn full_disks_stop_only_producers_and_only_until_a_deletion() {
     assert_seeds_pass("3", &["--event=last-byte"]);
 }
 
+/// Three seeds have no quorum, a controller that nobody reaches, and an isolated broker.
+#[test]
+fn healthy_brokers_serve_their_clients_while_a_fault_lasts() {
+    assert_seeds_pass("3", &["--event=lasting-fault"]);
+}
+
 #[test]
 fn the_options_of_one_seed_are_refused_with_many() {
     for option in ["--json", "--log=warn", "--dir=unused"] {

@@ -10,6 +10,7 @@ pub(crate) mod few_descriptors;
 pub(crate) mod growth;
 mod images;
 pub(crate) mod large_offsets;
+pub(crate) mod lasting;
 pub(crate) mod lone_leader;
 pub(crate) mod recovery;
 mod requests;

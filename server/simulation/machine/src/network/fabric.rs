@@ -34,6 +34,9 @@ pub enum LinkFault {
     },
 }
 
+/// The connections that one machine opens to a listener, as a firewall tells them apart.
+pub type Route = (IpAddr, SocketAddr);
+
 /// What can happen to a single connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConnectionFault {
@@ -95,6 +98,14 @@ impl End {
         }
     }
 
+    /// The route of the connection, of which this is the end `id`.
+    fn route(&self, id: EndId) -> Route {
+        match id & 1 {
+            0 => (self.local, SocketAddr::new(self.remote, self.port)),
+            _ => (self.remote, SocketAddr::new(self.local, self.port)),
+        }
+    }
+
     fn take_arrived(&mut self, now_ms: u64) -> Option<Segment> {
         if self.held_after == Some(0) {
             return None;
@@ -124,6 +135,8 @@ pub(super) struct Fabric {
     listeners: BTreeMap<SocketAddr, Listener>,
     /// By source and destination. Faults may overlap.
     link_faults: Vec<((IpAddr, IpAddr), LinkFault)>,
+    /// Their connections carry nothing in either direction, and no new ones open.
+    blocked: Vec<Route>,
     /// Each with the message that it has caught.
     traps: BTreeMap<u64, (Trap, Option<Held>)>,
     next_trap: u64,
@@ -143,6 +156,7 @@ impl Fabric {
             arrivals: BTreeSet::new(),
             listeners: BTreeMap::new(),
             link_faults: Vec::new(),
+            blocked: Vec::new(),
             traps: BTreeMap::new(),
             next_trap: 0,
             requests: BTreeMap::new(),
@@ -153,7 +167,12 @@ impl Fabric {
         self.ends.get_mut(&id).expect("one end is open")
     }
 
-    pub(super) fn is_cut(&self, from: IpAddr, to: IpAddr) -> bool {
+    /// Whether a new connection gets no answer.
+    pub(super) fn is_closed(&self, route @ (from, to): Route) -> bool {
+        self.is_cut(from, to.ip()) || self.is_cut(to.ip(), from) || self.blocked.contains(&route)
+    }
+
+    fn is_cut(&self, from: IpAddr, to: IpAddr) -> bool {
         self.link_faults.contains(&((from, to), LinkFault::Cut))
     }
 
@@ -181,8 +200,18 @@ impl Fabric {
     pub(super) fn remove_link_fault(&mut self, link: (IpAddr, IpAddr), fault: LinkFault) {
         let known = self.link_faults.iter().position(|f| *f == (link, fault));
         self.link_faults.remove(known.expect("it was added"));
+        self.retransmit(|_, end| (end.remote, end.local) == link);
+    }
+
+    /// Replaces the routes that are blocked.
+    pub(super) fn block(&mut self, routes: &[Route]) {
+        let before = std::mem::replace(&mut self.blocked, routes.to_vec());
+        self.retransmit(|id, end| before.contains(&end.route(id)));
+    }
+
+    fn retransmit(&mut self, was_cut: impl Fn(EndId, &End) -> bool) {
         for (&id, end) in &self.ends {
-            if (end.remote, end.local) == link && !end.in_flight.is_empty() {
+            if was_cut(id, end) && !end.in_flight.is_empty() {
                 // Each connection has its own retransmission timer, so old requests may arrive after new ones.
                 self.arrivals
                     .insert((self.now_ms + self.rng.u64(1..800), id));
@@ -452,8 +481,10 @@ impl Fabric {
             && at <= self.now_ms
         {
             self.arrivals.pop_first();
-            let end = self.ends.get(&id);
-            if end.is_some_and(|end| !self.is_cut(end.remote, end.local)) {
+            let is_open = |end: &End| {
+                !self.is_cut(end.remote, end.local) && !self.blocked.contains(&end.route(id))
+            };
+            if self.ends.get(&id).is_some_and(is_open) {
                 while let Some(segment) = self.end(id).take_arrived(at) {
                     self.receive(id, segment);
                 }

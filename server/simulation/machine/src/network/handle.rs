@@ -6,7 +6,7 @@ use std::task::Waker;
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-use super::fabric::{ConnectionFault, Fabric, LinkFault};
+use super::fabric::{ConnectionFault, Fabric, LinkFault, Route};
 use super::hold::{Held, Trap};
 use crate::scheduler::{now_ms, rng};
 
@@ -78,6 +78,11 @@ impl Network {
         for &link in links {
             self.with(|fabric| fabric.remove_link_fault(link, fault));
         }
+    }
+
+    /// Drops all packets of the connections on `routes`, and of no others, until the next call.
+    pub fn block(&self, routes: &[Route]) {
+        self.with(|fabric| fabric.block(routes));
     }
 
     /// While `during` runs, the first message that fits `trap` is held back, and with it the rest of its direction of

@@ -5,7 +5,7 @@ mod handle;
 mod hold;
 mod socket;
 
-pub use fabric::{ConnectionFault, LinkFault};
+pub use fabric::{ConnectionFault, LinkFault, Route};
 pub use handle::Network;
 pub use hold::{Held, Trap};
 pub use socket::Interface;

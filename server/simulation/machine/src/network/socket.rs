@@ -37,7 +37,7 @@ impl Interface {
             for attempt in 0..SYN_ATTEMPTS {
                 let round_trip = network.with(|f| f.link(from, to).0 + f.link(to, from).0);
                 sleep(Duration::from_millis(round_trip)).await;
-                if !network.with(|fabric| fabric.is_cut(from, to) || fabric.is_cut(to, from)) {
+                if !network.with(|fabric| fabric.is_closed((from, address))) {
                     let id = network.with(|fabric| fabric.connect(from, address))?;
                     return Ok(Stream::custom(Socket { network, id }));
                 }

@@ -21,7 +21,7 @@ use self::full_disks::Filler;
 use crate::cluster::Cluster;
 use crate::node::Node;
 use crate::plan::one_of;
-use crate::settings::Settings;
+use crate::settings::{DEFAULT_MIN_INSYNC_REPLICAS, OFFSETS_PARTITIONS, Settings};
 use crate::story::announce;
 
 /// One of so many seeds has an event. It shares no factor with the periods of the seeds' clients and settings.
@@ -49,6 +49,8 @@ pub(crate) enum Event {
     FullDisks,
     /// The same, but another program takes the last byte
     LastByte,
+    /// A firewall blocks some connections between the nodes, and stays
+    LastingFault,
 }
 
 impl Event {
@@ -67,6 +69,16 @@ impl Event {
             // The nearly full disk of this event would be below the floor, and stop the bystander.
             Self::Truncation => vec![("log.dir.min.free.bytes", "0".to_owned())],
             Self::FullDisks | Self::LastByte => full_disks::settings(),
+            Self::LastingFault => vec![
+                (
+                    "offsets.topic.num.partitions",
+                    OFFSETS_PARTITIONS.to_string(),
+                ),
+                (
+                    "min.insync.replicas",
+                    DEFAULT_MIN_INSYNC_REPLICAS.to_string(),
+                ),
+            ],
             _ => Vec::new(),
         }
     }
@@ -92,6 +104,7 @@ pub(crate) fn play(cluster: &Cluster, event: Event, rng: &mut Rng) {
         Event::Failover => failover::tell_librdkafka(cluster, rng),
         Event::FullDisks => full_disks::play(cluster, Filler::Producers, rng),
         Event::LastByte => full_disks::play(cluster, Filler::OtherProgram, rng),
+        Event::LastingFault => super::lasting::play(cluster, rng),
     }
     cluster.wait_until_whole();
 }
@@ -136,9 +149,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_event_has_its_turn_within_110_seeds() {
+    fn each_event_has_its_turn_within_121_seeds() {
         assert_eq!(
-            Vec::from_iter((0..110).filter_map(Event::of_seed)),
+            Vec::from_iter((0..121).filter_map(Event::of_seed)),
             Event::value_variants()
         );
     }

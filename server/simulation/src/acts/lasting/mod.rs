@@ -1,0 +1,238 @@
+//! A firewall blocks some connections between the nodes, and stays. The healthy brokers have to serve meanwhile.
+
+mod client;
+mod firewall;
+mod waits;
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use fastrand::Rng;
+use futures_util::future::join_all;
+use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
+use highwater_storage::BrokerId;
+use kafka_protocol::ResponseError;
+use simulation_machine::network::LinkFault;
+use simulation_machine::now_ms;
+use tokio::time::{sleep, timeout};
+
+use self::client::{Client, Failure, Topic, Work};
+use self::firewall::{Promise, Rule};
+use super::requests::{self, config};
+use crate::admin::{on_machine, with_shipped_cleanup};
+use crate::cluster::Cluster;
+use crate::plan::{CLIENTS, one_of};
+use crate::settings::{DEFAULT_MIN_INSYNC_REPLICAS, OFFSETS_PARTITIONS, Timing};
+use crate::story::{self, Kind, announce};
+
+const SERVES: &str = "healthy brokers serve while a fault lasts";
+/// Each is also the id of a group. The last letters spread those over the coordinators.
+const TOPICS: [&str; 3] = ["lasting0", "lasting1", "lasting2"];
+const WORK: [Work; 5] = [
+    Work::Write { acks: 1 },
+    Work::Write { acks: -1 },
+    Work::Read,
+    Work::FindEnd,
+    Work::Commit,
+];
+const INTERVAL: Duration = Duration::from_millis(700);
+const RETRY_BACKOFF: Duration = Duration::from_millis(200);
+/// For how long after the end of its session a leader may count as confirmed, with a round trip.
+const CONFIRMED_MS: u64 = 2500;
+
+/// Begins and ends with a cluster that is whole.
+pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
+    let Some(rule) = Rule::draw(cluster, rng) else {
+        return;
+    };
+    let (topics, min_isr) = create_topics(cluster, rule, rng);
+    let brokers = Vec::from_iter(cluster.plan.brokers());
+    let all_work = topics
+        .iter()
+        .flat_map(|topic| WORK.map(|work| (*topic, work)));
+    let clients = all_work.map(|(topic, work)| Client::new(topic, work, &brokers, rng.fork()));
+    let clients = Vec::from_iter(clients);
+    let delay_ms = one_of(rng, &[0, 0, 100]);
+    let distance = LinkFault::Slow {
+        delay_ms,
+        bytes_per_ms: 10_000,
+    };
+    (cluster.network).with_link_fault(&cluster.plan.links(), distance, || {
+        announce(
+            "lasting fault",
+            format_args!("{rule:?}, {delay_ms} ms apart"),
+        );
+        let act = Act {
+            cluster,
+            rule,
+            min_isr,
+            began_ms: Cell::new(0),
+        };
+        cluster.exposure.while_hindered(&brokers, || {
+            on_machine(&cluster.network, CLIENTS, act.run(clients));
+        });
+    });
+    cluster.wait_until_whole();
+}
+
+/// Creates a partition for each of three brokers to lead, the struck ones first. Also returns their minimum ISR.
+fn create_topics(cluster: &Cluster, rule: Rule, rng: &mut Rng) -> (Vec<Topic>, usize) {
+    let mut brokers = Vec::from_iter(cluster.plan.brokers());
+    rng.shuffle(&mut brokers);
+    brokers.sort_by_key(|id| !rule.struck().contains(id));
+    let (min_isr, text) = one_of(rng, &[(1, "1"), (2, "2"), (2, "2")]);
+    let create = |name| {
+        let configs = with_shipped_cleanup([config("min.insync.replicas", text)]);
+        let topic = requests::topic_on(&brokers[..3]).with_configs(configs);
+        brokers.rotate_left(1);
+        let id = requests::create_topic(cluster, name, topic);
+        Topic { name, id }
+    };
+    let topics = TOPICS.map(create).to_vec();
+    cluster.wait_until_whole();
+    (topics, min_isr)
+}
+
+struct Act<'a> {
+    cluster: &'a Cluster,
+    rule: Rule,
+    /// Of the act's own topics.
+    min_isr: usize,
+    /// When the rule came.
+    began_ms: Cell<u64>,
+}
+
+impl Act<'_> {
+    async fn run(&self, mut clients: Vec<Client>) {
+        // A reader may find no new records yet.
+        let start = async |client: &mut Client| {
+            while client.attempt().await.is_err() && client.work != Work::Read {
+                sleep(RETRY_BACKOFF).await;
+            }
+        };
+        let started = join_all(clients.iter_mut().map(start));
+        if (timeout(Duration::from_millis(super::TIMEOUT_MS), started).await).is_err() {
+            story::fail("available again", "a client is not served before the fault");
+        }
+        let promises = Vec::from_iter(clients.iter().map(|client| self.promise_to(client)));
+        self.cluster.network.block(&self.rule.routes(self.cluster));
+        self.began_ms.set(now_ms());
+        let clients = clients.into_iter().zip(promises);
+        let served = join_all(clients.map(|(client, promise)| self.keep_working(client, promise)));
+        let waits = async {
+            if self.rule == Rule::NoQuorum {
+                join_all(self.cluster.plan.brokers().map(waits::check_answers_alone)).await;
+            }
+        };
+        tokio::join!(biased; served, self.watch_brokers(), waits);
+        self.cluster.network.block(&[]);
+        tracing::info!("the lasting fault ends");
+    }
+
+    /// Goes by where the client's partition is before the fault.
+    fn promise_to(&self, client: &Client) -> Promise {
+        let image = self.cluster.observer.image().expect("the cluster is whole");
+        let name = client.topic.name;
+        let (partition, min_isr) = if client.work == Work::Commit {
+            // Java's hash code of the group's id.
+            let hash = (name.bytes()).fold(0_i32, |hash, byte| {
+                hash.wrapping_mul(31).wrapping_add(byte.into())
+            });
+            let index = hash.abs() % OFFSETS_PARTITIONS;
+            (
+                image.partition(GROUP_METADATA_TOPIC, index),
+                DEFAULT_MIN_INSYNC_REPLICAS,
+            )
+        } else {
+            (image.partition(name, 0), self.min_isr)
+        };
+        let partition = partition.expect("the client has been served");
+        let replicas = Vec::from_iter(partition.replicas.iter().map(|id| id.0));
+        let leader = partition.leader.expect("the cluster is whole");
+        self.rule
+            .promise(&replicas, leader.0, min_isr.min(replicas.len()))
+    }
+
+    /// Whether the rule has lasted beyond a session and the longest pause.
+    fn is_over(&self) -> bool {
+        let lasts_ms = self.rule.max_pause_ms() + 2 * Timing::of_seed().session_ms;
+        now_ms() > self.began_ms.get() + lasts_ms
+    }
+
+    async fn keep_working(&self, mut client: Client, promise: Promise) {
+        let (mut served_ms, mut longest_ms, mut outcome) = (now_ms(), 0, Ok(()));
+        let name = format!("{:?} of {}", client.work, client.topic.name);
+        while !self.is_over() {
+            let asked_ms = now_ms();
+            outcome = client.attempt().await;
+            let (pause_ms, broker) = (now_ms() - served_ms, client.broker);
+            longest_ms = longest_ms.max(pause_ms);
+            if matches!(promise, Promise::ServedWithin(limit_ms) if pause_ms > limit_ms) {
+                let rule = self.rule;
+                story::fail(
+                    SERVES,
+                    format_args!(
+                        "{rule:?}: {name} pauses for {pause_ms} ms: {outcome:?} at {broker}"
+                    ),
+                );
+            }
+            match &outcome {
+                Ok(()) => {
+                    self.check_acknowledgement(&client, asked_ms);
+                    story::count(Kind::Operation, "request while a fault lasts");
+                    sleep(INTERVAL).await;
+                    served_ms = now_ms();
+                }
+                Err(failure) => {
+                    tracing::info!("{name} at {broker}: {failure:?}");
+                    sleep(RETRY_BACKOFF).await;
+                }
+            }
+        }
+        tracing::info!("the longest pause of {name} was {longest_ms} ms");
+        let is_refused = matches!(
+            outcome,
+            Err(Failure::Error(ResponseError::NotEnoughReplicas))
+        );
+        if promise == Promise::NotEnoughReplicas
+            && client.work == (Work::Write { acks: -1 })
+            && !is_refused
+        {
+            story::fail(
+                "a leader that no follower reaches stays, and says so",
+                format_args!("{name}: {outcome:?} at {}", client.broker),
+            );
+        }
+    }
+
+    /// An isolated leader takes no write after its session.
+    fn check_acknowledgement(&self, client: &Client, asked_ms: u64) {
+        let since_ms = asked_ms - self.began_ms.get();
+        if matches!(self.rule, Rule::Isolated(ids) if ids.contains(&client.broker))
+            && matches!(client.work, Work::Write { .. })
+            && since_ms > Timing::of_seed().session_ms + CONFIRMED_MS
+        {
+            story::fail(
+                "an isolated leader acknowledges nothing after its session",
+                format_args!("broker {}, {since_ms} ms after the cut", client.broker),
+            );
+        }
+    }
+
+    /// No healthy broker is fenced. Without a quorum, a sole voter may fence brokers that never learn of it.
+    async fn watch_brokers(&self) {
+        let (rule, struck) = (self.rule, self.rule.struck());
+        while rule != Rule::NoQuorum && !self.is_over() {
+            let image = self.cluster.observer.image().expect("the nodes run");
+            let mut healthy = self
+                .cluster
+                .plan
+                .brokers()
+                .filter(|id| !struck.contains(id));
+            if let Some(id) = healthy.find(|id| !image.is_active(BrokerId(*id))) {
+                story::fail(SERVES, format_args!("{rule:?}: broker {id} is fenced"));
+            }
+            sleep(RETRY_BACKOFF).await;
+        }
+    }
+}

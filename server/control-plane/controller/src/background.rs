@@ -247,9 +247,11 @@ impl Work {
     /// How much of the latest silence may be this controller's own fault, since not even the other voters have reached it.
     /// Their calls may be one check of the sessions apart, which is less than any broker's grace.
     fn deaf_ms(&self) -> i64 {
-        let unreached_ms = self.controller.quorum().unreached_for().as_millis();
+        let config = self.sessions.config();
+        let session = millis(config.session_timeout_ms);
+        let unreached_ms = self.controller.quorum().unreached_for(session).as_millis();
         let unreached_ms = i64::try_from(unreached_ms).unwrap_or(i64::MAX);
-        (unreached_ms - self.sessions.config().check_interval_ms()).max(0)
+        (unreached_ms - config.check_interval_ms()).max(0)
     }
 
     /// Moves leadership away from brokers that send heartbeats but apply no metadata. Partitions beyond

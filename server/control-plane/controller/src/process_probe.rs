@@ -21,7 +21,7 @@ const PROBES: u32 = 3;
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Those of the `suspects` whose processes have ended: every listener that they advertise refuses connections.
-pub(super) async fn processes_gone(
+pub async fn processes_gone(
     image: &ClusterImage,
     suspects: Vec<(BrokerId, BrokerEpoch)>,
 ) -> BTreeSet<(BrokerId, BrokerEpoch)> {

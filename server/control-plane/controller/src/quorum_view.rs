@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use uuid::Uuid;
 
 use crate::counters::QuorumCounters;
+use crate::quorum::Reached;
 use crate::raft_id::node_id;
 use crate::voter_set::VoterSet;
 
@@ -131,8 +132,10 @@ pub struct QuorumView {
     /// When this node last heard from an active controller, or was one.
     heard_at: Mutex<Option<Instant>>,
     changed_at: Mutex<Instant>,
-    /// When a majority of the voters last reached this node, while it leads others.
-    reached_at: Mutex<Option<Instant>>,
+    /// While this node leads others.
+    reached: Mutex<Option<Reached>>,
+    /// When a broker without the controller role last fetched the metadata from this node.
+    observed_at: Mutex<Option<Instant>>,
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
     gone: watch::Sender<BTreeSet<i32>>,
     replicas: Mutex<Replicas>,
@@ -155,7 +158,8 @@ impl QuorumView {
             active: watch::Sender::new(None),
             heard_at: Mutex::default(),
             changed_at: Mutex::new(clock::now()),
-            reached_at: Mutex::default(),
+            reached: Mutex::default(),
+            observed_at: Mutex::default(),
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
             is_committed_voter: Mutex::default(),
@@ -338,15 +342,20 @@ impl QuorumView {
         progress.on_fetch(log_end_offset, leader_end, now_ms);
     }
 
-    pub(crate) fn set_reached_at(&self, at: Option<Instant>) {
-        *self.reached_at.lock() = at;
+    pub(crate) fn set_reached(&self, reached: Option<Reached>) {
+        *self.reached.lock() = reached;
     }
 
-    /// For how long this leader has not known that other nodes can connect to it.
-    pub(crate) fn unreached_for(&self) -> Duration {
-        self.reached_at
-            .lock()
-            .map_or(Duration::ZERO, |at| at.elapsed())
+    /// For how long brokers may have been unable to reach this leader, if they need `session` to come back.
+    pub(crate) fn unreached_for(&self, session: Duration) -> Duration {
+        let reached = *self.reached.lock();
+        reached.map_or(Duration::ZERO, |reached| {
+            reached.doubted_since(session).elapsed()
+        })
+    }
+
+    pub(crate) fn observed_at(&self) -> Option<Instant> {
+        *self.observed_at.lock()
     }
 
     /// Subscribes to the voters whose processes have ended, as refused connections show. Nothing is known of
@@ -370,12 +379,6 @@ impl QuorumView {
         });
     }
 
-    /// Forgets which processes have ended. A follower calls only its leader, and would not notice that they are back.
-    pub(crate) fn forget_gone(&self) {
-        self.gone
-            .send_if_modified(|gone| !std::mem::take(gone).is_empty());
-    }
-
     /// Records a metadata fetch of the observer `id` from `fetch_offset`, for DescribeQuorum. It also shows that the
     /// node's process is not gone.
     pub fn on_observer_fetch(&self, id: i32, directory_id: Uuid, fetch_offset: i64, now_ms: i64) {
@@ -389,6 +392,7 @@ impl QuorumView {
         progress.directory_id = directory_id;
         progress.on_fetch(fetch_offset, leader_end, now_ms);
         drop(replicas);
+        *self.observed_at.lock() = Some(clock::now());
         self.set_gone(id, false);
     }
 

@@ -73,7 +73,7 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
     };
     loop {
         if !leads_others(&metrics.borrow()) {
-            node.view.set_reached_at(None);
+            node.view.set_reached(None);
         }
         let has_ended = metrics.wait_for(leads_others).await.is_err()
             || raft.trigger().heartbeat().await.is_err();
@@ -105,7 +105,7 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
             if !std::mem::replace(&mut stays_deaf, is_deaf) && is_deaf {
                 tracing::warn!(
                     reason = DEAF,
-                    "the active controller fences no silent broker, and stays active because no other could be elected"
+                    "the active controller stays active, because no other could be elected"
                 );
             }
             if !may_write {

@@ -74,6 +74,7 @@ mod tests;
 pub(super) use event::{Events, QuorumEvent, Role, Source};
 pub use highwater_config::settings::QuorumSettings;
 pub use message::QUORUM_API_KEY;
+pub(super) use reach::Reached;
 pub use rebuild::{is_rebuilt, mark_rebuilt, replay_quorum_log};
 pub use rpc::QuorumServer;
 pub(super) use running::Quorum;

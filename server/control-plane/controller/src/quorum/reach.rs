@@ -83,9 +83,27 @@ impl Reach {
     }
 }
 
+/// When a leader was last known to be reachable for brokers.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Reached {
+    at: Instant,
+    /// The latest long time in which it was not.
+    outage: Option<(Instant, Instant)>,
+}
+
+impl Reached {
+    /// Since when the silence of a broker proves nothing. After an outage brokers get a whole `session`, as from a new
+    /// controller, since their connections hang for longer than the voters'.
+    pub(crate) fn doubted_since(&self, session: Duration) -> Instant {
+        let recent = self.outage.filter(|(_, end)| end.elapsed() < session);
+        recent.map_or(self.at, |(start, _)| start)
+    }
+}
+
 /// The leader's side: for how long it has not been reached.
 pub(super) struct Hearing {
     elected_at: Instant,
+    outage: Option<(Instant, Instant)>,
     /// How often in a row this node has stepped down because it was not reached.
     step_downs: u32,
 }
@@ -94,25 +112,36 @@ impl Hearing {
     pub(super) fn new() -> Self {
         Self {
             elected_at: clock::now(),
+            outage: None,
             step_downs: 0,
         }
     }
 
-    /// Publishes when a majority last reached this leader, and returns whether that is too long ago.
+    /// Publishes when this leader was last reached, and returns whether a majority has not reached it for too long.
     pub(super) fn check(&mut self, node: &Node, is_new_term: bool) -> bool {
         if is_new_term {
-            self.elected_at = clock::now();
+            (self.elected_at, self.outage) = (clock::now(), None);
         }
         let (own, membership) = (node.roster.id(), node.roster.membership());
-        let reached_at = node
+        let by_voters = node
             .reach
             .reached_at(own, membership.get_joint_config(), self.elected_at);
-        node.view.set_reached_at(Some(reached_at));
-        if reached_at > self.elected_at {
+        if by_voters > self.elected_at {
             self.step_downs = 0;
         }
-        let leases = PATIENT_LEASES << self.step_downs.min(MAX_DOUBLINGS);
-        reached_at.elapsed() > node.lease.limit() * leases
+        let lease = node.lease.limit();
+        let is_long_ago = |at: Instant| at.elapsed() > lease * (PATIENT_LEASES + 1);
+        // A leader that is still there has no successor. If brokers reach it, it has to go on fencing the others.
+        let by_brokers = node.view.observed_at().filter(|_| is_long_ago(by_voters));
+        let at = by_brokers.map_or(by_voters, |at| at.max(by_voters));
+        if is_long_ago(at) {
+            self.outage = Some((at, clock::now()));
+        }
+        node.view.set_reached(Some(Reached {
+            at,
+            outage: self.outage,
+        }));
+        by_voters.elapsed() > lease * (PATIENT_LEASES << self.step_downs.min(MAX_DOUBLINGS))
     }
 
     /// Notes that this node has stepped down because it was not reached.

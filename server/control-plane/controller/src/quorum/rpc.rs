@@ -328,7 +328,6 @@ impl QuorumServer {
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
             self.node.on_contact();
             self.node.view.on_leader_heard();
-            self.node.view.forget_gone();
         }
         Ok(Answer::AppendEntries(response))
     }

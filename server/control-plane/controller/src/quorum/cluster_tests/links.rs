@@ -1,6 +1,9 @@
 //! Controllers with new addresses, and behind slow links or firewalls.
 
+use std::sync::Arc;
 use std::time::Duration;
+
+use uuid::Uuid;
 
 use super::NODES;
 use super::identities::three_with_a;
@@ -71,6 +74,8 @@ fn an_observer_with_a_new_address_does_not_vote_for_the_voter_with_its_id() {
     cluster.until_alike(&["a", "b"]);
 }
 
+const SESSION: Duration = Duration::from_secs(9);
+
 fn epoch_after_a_minute(cluster: &Cluster) -> Option<i32> {
     cluster.run_for(Duration::from_secs(60));
     cluster.handle(cluster.leader()).active_epoch()
@@ -100,7 +105,22 @@ fn a_leader_that_nobody_can_connect_to_stays_until_another_can_be_elected() {
     cluster.block_requests(one, deaf);
     cluster.block_requests(dead, deaf);
     assert_eq!(epoch_after_a_minute(&cluster), epoch);
-    assert!(cluster.handle(deaf).quorum().unreached_for() > Duration::from_secs(50));
+    let view = Arc::clone(cluster.handle(deaf).quorum());
+    let fences = || view.unreached_for(SESSION) < SESSION / 4;
+    assert!(!fences());
+
+    cluster.heal();
+    cluster.run_for(SESSION / 2);
+    assert!(!fences(), "the brokers get a whole session");
+    cluster.wait_until("it fences again", fences);
+
+    cluster.block_requests(one, deaf);
+    cluster.block_requests(dead, deaf);
+    for _ in 0..40 {
+        view.on_observer_fetch(9, Uuid::nil(), 0, 0);
+        cluster.run_for(Duration::from_millis(500));
+    }
+    assert!(fences(), "a broker reaches it");
     cluster.restart(dead);
     cluster.leader_but(deaf);
 }

@@ -4,7 +4,14 @@ use std::time::Duration;
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
 use compat_tests::process::eventually;
-use compat_tests::raw::{Connection, ShareSession, code, produce_request};
+use compat_tests::raw::{
+    Connection, ShareSession, TxnProducer, code, fetch_partition, fetch_request, group_id,
+    produce_request, s,
+};
+use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use kafka_protocol::messages::{
+    FindCoordinatorRequest, JoinGroupRequest, ProduceRequest, SyncGroupRequest,
+};
 
 use crate::librdkafka;
 use crate::support::{
@@ -75,9 +82,7 @@ fn a_leader_that_was_frozen_takes_no_write_from_its_socket() {
         let sent = [send(), send(), send()];
         cluster.resume(1).unwrap();
         for _ in sent {
-            let reply = connection
-                .receive::<kafka_protocol::messages::ProduceRequest>(11)
-                .unwrap();
+            let reply = connection.receive::<ProduceRequest>(11).unwrap();
             let partition = &reply.responses[0].partition_responses[0];
             assert_eq!(partition.error_code, code::NOT_LEADER_OR_FOLLOWER);
             assert_eq!(
@@ -120,6 +125,20 @@ fn an_isolated_leader_serves_what_is_committed_and_sends_its_clients_away() {
                 code::NOT_LEADER_OR_FOLLOWER
             ]
         );
+        // A consumer that has read from the successor must not reset its position.
+        assert_eq!(
+            fetch(&mut connection, TOPIC, 9).error_code,
+            code::NOT_LEADER_OR_FOLLOWER
+        );
+        let at_end = fetch_request(TOPIC, vec![fetch_partition(0, 1)]);
+        eventually(
+            Cluster::PATIENCE,
+            "a throttle, during which Java asks another broker",
+            || {
+                let refused = cluster.connect(1).ok()?.call(12, &at_end).ok()?;
+                (refused.throttle_time_ms > 0).then_some(())
+            },
+        );
         let shared = ShareSession::new("g", "m").fetch(&mut connection, &[(topic_id, 0)], &[]);
         assert_eq!(
             shared.unwrap().responses[0].partitions[0].error_code,
@@ -154,5 +173,78 @@ fn a_leader_that_is_its_whole_isr_still_commits() {
         let mut connection = cluster.connect(1).unwrap();
         assert_eq!(produce_all(&mut connection, TOPIC, "first"), 0);
         assert_eq!(fetch(&mut connection, TOPIC, 1).error_code, code::NONE);
+    });
+}
+
+#[test]
+fn an_isolated_broker_ends_a_rebalance_and_a_transactions_write() {
+    for_highwater_cluster(&options(), |cluster| {
+        let find = FindCoordinatorRequest::default().with_key(s("g"));
+        let lone = eventually(Cluster::PATIENCE, "a coordinator", || {
+            let found = cluster.connect(1).ok()?.call(3, &find).ok()?;
+            (found.error_code == code::NONE).then_some(found.node_id.0)
+        });
+        let others = [lone % 3 + 1, (lone + 1) % 3 + 1, CONTROLLER];
+        cluster.create_topic(TOPIC, &[&[lone, others[0], others[1]]], &[]);
+        let mut connection = cluster.connect(lone).unwrap();
+        let producer = TxnProducer::start(&mut TxnProducer::coordinator(&mut connection, "t"), "t");
+        let join = JoinGroupRequest::default()
+            .with_group_id(group_id("g"))
+            .with_session_timeout_ms(600_000)
+            .with_rebalance_timeout_ms(600_000)
+            .with_protocol_type(s("consumer"))
+            .with_protocols(vec![
+                JoinGroupRequestProtocol::default().with_name(s("range")),
+            ]);
+        let joined = eventually(Cluster::PATIENCE, "the member joins", || {
+            Some(connection.call(3, &join).unwrap())
+                .filter(|joined| joined.error_code == code::NONE)
+        });
+
+        cluster.network().unwrap().partition(&[lone], &others);
+        let sync = SyncGroupRequest::default()
+            .with_group_id(join.group_id)
+            .with_generation_id(joined.generation_id)
+            .with_member_id(joined.member_id);
+        assert_eq!(
+            connection.call(3, &sync).unwrap().error_code,
+            code::NOT_COORDINATOR
+        );
+        let write = producer.produce(TOPIC, 0, 0, 0).with_timeout_ms(100);
+        eventually(Cluster::PATIENCE, "the write is sent away", || {
+            let reply = connection.call(11, &write).unwrap();
+            (reply.responses[0].partition_responses[0].error_code == code::NOT_LEADER_OR_FOLLOWER)
+                .then_some(())
+        });
+        eventually(Cluster::PATIENCE, "a producer that stays is closed", || {
+            connection.call(11, &write).err()
+        });
+    });
+}
+
+/// Its peers refuse connections, so there is no other broker to ask, and a client might give up.
+#[test]
+fn the_last_broker_closes_no_connection() {
+    let options = ClusterOptions::new()
+        .with_controller_apart()
+        .set("broker.session.timeout.ms", 3000);
+    for_highwater_cluster(&options, |cluster| {
+        let mut connection = start(cluster);
+        for id in [CONTROLLER, 2, 3] {
+            cluster.kill(id).unwrap();
+        }
+        let mut refusals = || {
+            (0..2)
+                .map(|_| fetch(&mut connection, TOPIC, 1).error_code)
+                .max()
+        };
+        eventually(Cluster::PATIENCE, "the consumer is refused", || {
+            refusals().filter(|error| *error == code::NOT_LEADER_OR_FOLLOWER)
+        });
+        // Beyond the time for which any refused client may stay.
+        std::thread::sleep(Duration::from_secs(4));
+        let reply = produce(&mut connection, TOPIC, -1, LONG, one("refused"));
+        assert_eq!(reply.error_code, code::NOT_LEADER_OR_FOLLOWER);
+        assert!(!fetch(&mut connection, TOPIC, 0).records.unwrap().is_empty());
     });
 }

@@ -2,7 +2,7 @@
 //! throttles, and the queues for the controller and for flushes.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -33,6 +33,7 @@ pub struct ReplicaContext {
     /// When the broker's session with the controller expires, in ms after `started`.
     session_end_ms: AtomicI64,
     session_timeout_ms: OnceLock<i64>,
+    may_have_successors: AtomicBool,
     /// For each leader, when the last fetch that it has answered was sent. Updated only without a session.
     fetched_ms: Mutex<BTreeMap<BrokerId, i64>>,
     broker_epoch: watch::Sender<Option<BrokerEpoch>>,
@@ -59,6 +60,7 @@ impl ReplicaContext {
             settings: ArcSwap::default(),
             session_end_ms: AtomicI64::new(i64::MAX),
             session_timeout_ms: OnceLock::new(),
+            may_have_successors: AtomicBool::new(false),
             fetched_ms: Mutex::default(),
             broker_epoch: watch::Sender::new(None),
             started: clock::now(),
@@ -128,6 +130,12 @@ impl ReplicaContext {
     /// `None` unless confirmations are [enabled](Self::enable_confirmations).
     pub(super) fn session_timeout_ms(&self) -> Option<i64> {
         self.session_timeout_ms.get().copied()
+    }
+
+    /// Set while some leaders are cut off, and another broker may be running in their place.
+    #[doc(hidden)]
+    pub fn may_have_successors(&self) -> &AtomicBool {
+        &self.may_have_successors
     }
 
     /// Whether the time given to [`set_session_end`](Self::set_session_end) has passed. It reads

@@ -122,7 +122,19 @@ impl Partition {
                 ..self.nothing_read()
             });
         }
-        self.read_log(request)
+        let read = self.read_log(request);
+        // The consumer may have read from a successor, and would take either answer for a truncation.
+        let is_ahead = match &read {
+            Ok(read) => read.diverging_epoch.is_some(),
+            Err(PartitionError::OffsetOutOfRange {
+                offset, end_offset, ..
+            }) => offset > end_offset,
+            Err(_) => false,
+        };
+        if is_ahead {
+            self.check_confirmed(&view)?;
+        }
+        read
     }
 
     /// A result without records that carries the log's current offsets.

@@ -31,6 +31,8 @@ mod readers;
 pub mod refusals;
 #[doc(hidden)]
 pub mod share;
+#[doc(hidden)]
+pub mod stranded;
 mod timing;
 
 pub use blocking_jobs::BlockingJobs;

@@ -1,24 +1,40 @@
-//! Tells the partitions when the broker's session with the controller ends, and logs what that means for clients.
+//! Tells the partitions when the broker's session with the controller ends, and finds out what that means for clients.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use highwater_controller::processes_gone;
 use highwater_host::clock;
 use highwater_peer::lifecycle::{BrokerLifecycle, BrokerState};
-use tokio::time::sleep_until;
+use tokio::sync::watch;
+use tokio::time::{sleep_until, timeout};
 
 use crate::node::Broker;
 
 /// How often a broker without a session looks for leaders that are cut off.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a broker with such leaders looks whether it is the last one.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+/// For how long it still counts as the last: brokers that start listen before a controller is elected.
+const RETURN_TIME: Duration = Duration::from_secs(15);
 
-/// Reports to partitions until when the controllers cannot have fenced this broker without its knowing.
+/// Follows the session for as long as the broker runs.
 pub(super) async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLifecycle>) {
-    if lifecycle.until_running().await.is_err() {
-        return;
+    if lifecycle.until_running().await.is_ok() {
+        let (is_cut_off, watched) = watch::channel(false);
+        tokio::join!(
+            report_end(&broker, &lifecycle, is_cut_off),
+            look_for_successors(&broker, watched)
+        );
     }
+}
+
+/// Reports to partitions until when the controllers cannot have fenced this broker without its knowing, and to
+/// `is_cut_off` whether any leader is.
+async fn report_end(broker: &Broker, lifecycle: &BrokerLifecycle, is_cut_off: watch::Sender<bool>) {
     let mut session_end = lifecycle.session_end();
-    let (mut was_expired, mut was_cut_off) = (false, false);
+    let mut was_expired = false;
     loop {
         let now = clock::now();
         let end = session_end.borrow_and_update().unwrap_or(now);
@@ -29,12 +45,14 @@ pub(super) async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLife
         } else {
             0
         };
+        let is_any = cut_off > 0;
+        let is_news = is_cut_off.send_if_modified(|was| std::mem::replace(was, is_any) != is_any);
         // A controlled shutdown ends with being fenced.
         if *lifecycle.state().borrow() == BrokerState::Running {
             if std::mem::replace(&mut was_expired, is_expired) != is_expired {
                 log_session(is_expired);
             }
-            if !std::mem::replace(&mut was_cut_off, cut_off > 0) && cut_off > 0 {
+            if is_news && is_any {
                 log_cut_off(cut_off);
             }
         }
@@ -43,6 +61,26 @@ pub(super) async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLife
                 return;
             },
             () = sleep_until(if is_expired { now + CHECK_INTERVAL } else { end }) => {}
+        }
+    }
+}
+
+/// While leaders are cut off, keeps track of whether their clients may find another broker. They will not if the
+/// processes of all others have ended.
+async fn look_for_successors(broker: &Broker, mut is_cut_off: watch::Receiver<bool>) {
+    let may_have_successors = broker.replicas.context().may_have_successors();
+    let mut alone_until = None;
+    while is_cut_off.wait_for(|is_cut_off| *is_cut_off).await.is_ok() {
+        let (image, own) = (broker.image(), broker.controller.broker_id());
+        let others = image.brokers().values().filter(|other| other.id != own);
+        let others = Vec::from_iter(others.map(|other| (other.id, other.epoch)));
+        if others.len() == processes_gone(&image, others).await.len() {
+            alone_until = Some(clock::now() + RETURN_TIME);
+        }
+        may_have_successors.store(alone_until < Some(clock::now()), Relaxed);
+        let is_over = is_cut_off.wait_for(|is_cut_off| !is_cut_off);
+        if timeout(PROBE_INTERVAL, is_over).await.is_ok() {
+            may_have_successors.store(false, Relaxed);
         }
     }
 }

@@ -57,6 +57,7 @@ pub use self::refusal::limits_of;
 use super::current_leader::{CurrentLeaders, means_another_leader};
 use super::pending::{EntryIndex, deadline_after, settle_each};
 use crate::part::RecordsPart;
+use crate::stranded::close_if_stranded;
 
 /// The first version that names the current leader beside an error (KIP-951).
 const CURRENT_LEADER_FROM: i16 = 10;
@@ -90,6 +91,10 @@ fn request_bytes(ctx: &RequestContext, body: &Bytes) -> usize {
 /// Handles a Produce request. It is appended on this thread, unless it has to wait for its topics, for its
 /// transaction's coordinator, or for the validation of an expensive batch.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest) -> Dispatched {
+    let is_for_cut_off_leader = || admission::names_cut_off_leader(part, ctx, &request);
+    if let Some(close) = close_if_stranded(&part.replicas, ctx, is_for_cut_off_leader) {
+        return close.into();
+    }
     let is_known = is_known(part, ctx, &request);
     if !is_known || transactional::is_transactional(&request) {
         return handle_later(part, ctx, request, is_known);

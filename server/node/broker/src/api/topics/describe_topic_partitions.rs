@@ -16,8 +16,9 @@ use kafka_protocol::messages::{
     BrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
 };
 
-use crate::api::cluster_nodes::{broker_ids, nodes, offline_replicas, reachable};
+use crate::api::cluster_nodes::{broker_ids, offline_replicas, reachable};
 use crate::api::coordinator_answer::text;
+use crate::api::leaders::Leaders;
 use crate::node::ClusterPart;
 
 pub(super) fn handle(
@@ -40,12 +41,13 @@ pub(super) fn handle(
         return refuse(ctx, &request);
     }
     let limit = part.config.current().max_request_partition_size_limit;
-    let image = part.controller.image();
+    let leaders = Leaders::new(&part.controller, &part.replicas);
+    let image = &leaders.image;
     let mut page = Page {
         ctx,
         authorizer: &part.authorizer,
-        reachable: reachable(&nodes(&part.controller, ctx, &image, false)),
-        image: &image,
+        reachable: reachable(&leaders.nodes(ctx)),
+        leaders: &leaders,
         remaining: request.response_partition_limit.min(limit).max(1) as usize,
         topics: Vec::new(),
         next_cursor: None,
@@ -115,7 +117,7 @@ fn refused_topic(
 struct Page<'a> {
     ctx: &'a RequestContext,
     authorizer: &'a Authorizer,
-    image: &'a ClusterImage,
+    leaders: &'a Leaders<'a>,
     /// Brokers that this client can reach.
     reachable: HashSet<highwater_storage::BrokerId>,
     /// Partitions that still fit.
@@ -146,9 +148,11 @@ impl Page<'_> {
             self.topics.push(response.with_error_code(error.code()));
             return true;
         };
-        let numbered = (0..).zip(&topic.partitions);
-        let described = numbered.skip(first_partition).take(self.remaining);
-        let partitions = Vec::from_iter(described.map(|(index, one)| self.partition(index, one)));
+        let indexes = (first_partition as i32..=i32::MAX).take(self.remaining);
+        let partitions = Vec::from_iter(indexes.map_while(|index| {
+            let (partition, image) = self.leaders.partition(topic, index)?;
+            Some(self.partition(index, partition, image))
+        }));
         let end = first_partition + partitions.len();
         self.remaining -= partitions.len();
         self.topics.push(
@@ -167,6 +171,7 @@ impl Page<'_> {
         &self,
         index: i32,
         partition: &PartitionImage,
+        image: &ClusterImage,
     ) -> DescribeTopicPartitionsResponsePartition {
         let leader = partition
             .leader
@@ -185,7 +190,7 @@ impl Page<'_> {
             .with_isr_nodes(broker_ids(&partition.isr))
             .with_eligible_leader_replicas(Some(broker_ids(&partition.eligible_leader_replicas)))
             .with_last_known_elr(Some(broker_ids(&partition.last_known_elr)))
-            .with_offline_replicas(offline_replicas(self.image, partition))
+            .with_offline_replicas(offline_replicas(image, partition))
     }
 }
 

@@ -7,7 +7,6 @@ mod delete_topics;
 mod describe_topic_partitions;
 mod metadata;
 pub(super) mod mutation_quota;
-mod stranded;
 
 use kafka_protocol::messages::*;
 

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::Fetch;
 use super::evaluate::{Evaluation, ReadFailure};
 use crate::fetch_session::FetchTarget;
+use crate::stranded;
 
 impl Fetch {
     /// When the wait of a parked fetch ends. A follower that wants to wait for long is answered sooner once the session
@@ -31,14 +32,20 @@ impl Fetch {
     ///
     /// A response that follows such a refusal has none, because clients take the end of a partition only from an empty
     /// response without an error, and this may be the last broker that runs.
-    pub(super) fn refuse_if_cut_off(&self, targets: &[FetchTarget], evaluation: &mut Evaluation) {
+    ///
+    /// Returns the throttle time with which the consumer [asks another broker](crate::stranded).
+    pub(super) fn refuse_if_cut_off(
+        &self,
+        targets: &[FetchTarget],
+        evaluation: &mut Evaluation,
+    ) -> i32 {
         let was_sent_away = &self.ctx.session.fetches().was_sent_away;
         if self.reader.follower.is_some()
             || self.reader.is_debugging
             || !self.part.replicas.context().is_session_expired()
             || was_sent_away.swap(false, Relaxed)
         {
-            return;
+            return 0;
         }
         for (target, entry) in targets.iter().zip(&mut evaluation.entries) {
             if let (Some(partition), Ok(read)) = (&entry.partition, &entry.outcome)
@@ -59,6 +66,11 @@ impl Fetch {
                 });
                 was_sent_away.store(true, Relaxed);
             }
+        }
+        if was_sent_away.load(Relaxed) && evaluation.bytes() == 0 {
+            stranded::throttle_ms(&self.part.replicas)
+        } else {
+            0
         }
     }
 }

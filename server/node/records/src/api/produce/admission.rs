@@ -9,6 +9,7 @@ use highwater_replication::cluster::topic_name;
 use highwater_replication::runtime::partition::Partition;
 use highwater_storage::record_batch::{BatchHeader, Compression};
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
 use super::refusal::Refusal;
@@ -31,11 +32,7 @@ pub(super) fn admit<'a>(
     topic: &TopicProduceData,
     data: &'a PartitionProduceData,
 ) -> Result<(Arc<Partition>, &'a Bytes), Refusal> {
-    let partition = if ctx.api_version >= TOPIC_IDS_FROM {
-        partitions::by_id(part, topic.topic_id, data.index)?
-    } else {
-        partitions::by_name(part, &topic.name, data.index)?
-    };
+    let partition = find(part, ctx, topic, data.index)?;
     let internal = topic_name::is_internal(&partition.topic_partition().topic);
     if internal && ctx.client_id.as_deref() != Some(ADMIN_CLIENT_ID) {
         return Err(ResponseError::InvalidTopicException.into());
@@ -61,4 +58,30 @@ pub(super) fn admit<'a>(
         });
     }
     Ok((partition, records))
+}
+
+/// Whether `request` has an entry for a leader that is cut off.
+pub(super) fn names_cut_off_leader(
+    part: &RecordsPart,
+    ctx: &RequestContext,
+    request: &ProduceRequest,
+) -> bool {
+    request.topic_data.iter().any(|topic| {
+        let mut found = (topic.partition_data.iter())
+            .filter_map(|data| find(part, ctx, topic, data.index).ok());
+        found.any(|partition| partition.check_not_cut_off().is_err())
+    })
+}
+
+fn find(
+    part: &RecordsPart,
+    ctx: &RequestContext,
+    topic: &TopicProduceData,
+    index: i32,
+) -> Result<Arc<Partition>, ResponseError> {
+    if ctx.api_version >= TOPIC_IDS_FROM {
+        partitions::by_id(part, topic.topic_id, index)
+    } else {
+        partitions::by_name(part, &topic.name, index)
+    }
 }

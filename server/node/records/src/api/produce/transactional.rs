@@ -60,6 +60,10 @@ pub(super) async fn verify(
             return refuse_all(ResponseError::InvalidProducerIdMapping);
         }
         match admit(part, ctx, topic, data) {
+            // It cannot reach the coordinator either, and that error would keep the producer here.
+            Ok((partition, _)) if partition.check_not_cut_off().is_err() => {
+                checks.insert(index, Err(ResponseError::NotLeaderOrFollower.into()));
+            }
             Ok((partition, _)) => {
                 indexes.push(index);
                 batches.push((partition, header.base_sequence));

@@ -256,15 +256,19 @@ impl Fetch {
         next
     }
 
-    /// Sends the member away from each leader that is cut off, and that has had no records for it.
-    pub(super) fn refuse_if_cut_off(&mut self) {
+    /// Sends the member away from each leader that is cut off, and that has had no records for it. Returns whether
+    /// there is one.
+    pub(super) fn refuse_if_cut_off(&mut self) -> bool {
+        let mut is_refused = false;
         for target in &mut self.targets {
             if let Some(led) = target.led.as_ref().filter(|_| target.acquired.is_empty())
                 && let Err(error) = led.partition.check_not_cut_off()
             {
                 target.failure.get_or_insert(bare(error.error_code()));
+                is_refused = true;
             }
         }
+        is_refused
     }
 
     /// Makes the records that this fetch has acquired available again, without counting their delivery, and drops them

@@ -26,6 +26,7 @@ use super::acquiring::Fetch;
 use super::{admit, bare, invalid, put_partitions, reply, report};
 use crate::api::pending::deadline_after;
 use crate::share::SharePart;
+use crate::stranded;
 
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
@@ -207,7 +208,7 @@ impl Fetch {
     /// Encodes the response: the acquired records, the errors, and the outcomes in `acknowledged`. A partition with
     /// nothing to report is left out. If there are records, the response keeps this fetch alive until it is sent.
     fn answer(mut self, acknowledged: Vec<(TopicIdPartition, Option<Failure>)>) -> ResponseBody {
-        self.refuse_if_cut_off();
+        let is_sent_away = self.refuse_if_cut_off();
         let (part, ctx) = (&self.part, &self.ctx);
         let (mut partitions, mut changed) = (BTreeMap::new(), BTreeMap::new());
         let mut bytes = 0;
@@ -254,6 +255,9 @@ impl Fetch {
             acquisition_lock_timeout_ms: self.settings.limits.lock_duration_ms as i32,
             ..Default::default()
         };
+        if is_sent_away && bytes == 0 {
+            response.throttle_time_ms = stranded::throttle_ms(&part.context.records.replicas);
+        }
         put_partitions!(part, ctx, partitions => response, ShareFetchableTopicResponse);
         let mut body = encode(ctx, response, bytes);
         if bytes > 0 {
@@ -273,7 +277,7 @@ fn encode(
 ) -> ResponseBody {
     if let Some(allowance) = &ctx.allowance {
         allowance.record(QuotaKind::Fetch, records_bytes as f64);
-        response.throttle_time_ms = ctx.throttle(&QUOTAS);
+        response.throttle_time_ms = ctx.throttle(&QUOTAS).max(response.throttle_time_ms);
     }
     let mut writer = ctx.response_writer::<ShareFetchResponse>();
     response.write_to(&mut writer, ctx.api_version);

@@ -130,9 +130,7 @@ impl World {
     }
 
     fn rules(&self) -> TopicRules {
-        let image = self.metadata.latest();
-        let topic = image.topic(TOPIC).expect("the topic is never deleted");
-        TopicRules::of(image, topic, &ReplicationDefaults::default())
+        rules_in(self.metadata.latest())
     }
 
     fn on_partition_changed(&mut self, before: &ClusterImage, after: &ClusterImage) {
@@ -175,4 +173,9 @@ impl World {
             self.history.on_unclean_election(after.leader_epoch);
         }
     }
+}
+
+pub(crate) fn rules_in(image: &ClusterImage) -> TopicRules {
+    let topic = image.topic(TOPIC).expect("the topic is never deleted");
+    TopicRules::of(image, topic, &ReplicationDefaults::default())
 }

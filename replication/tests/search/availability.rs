@@ -6,6 +6,7 @@ use highwater_storage::BrokerId;
 use crate::event::{self, Event};
 use crate::fingerprint::Identified;
 use crate::invariants::effective_min_isr;
+use crate::model::governing::rules_in;
 use crate::model::metadata::partition;
 use crate::model::world::World;
 use crate::scope::Scope;
@@ -112,24 +113,20 @@ fn shortcoming(
     let needs_gone_broker = gone
         .iter()
         .any(|id| adding.contains(id) || present.len() < world.min_isr());
-    // An election completes no reassignment, and the next change would be the follower's joining.
-    let awaits_follower = stranded.is_some() && was_leaderless_last(world);
+    // Only a change of the ISR completes a reassignment, and the next would be the follower's joining.
+    let awaits_follower = stranded.is_some() && was_blocked_at_last_change(world);
     (!is_over && !needs_gone_broker && !awaits_follower)
         .then(|| "the reassignment does not end".to_owned())
 }
 
-/// Whether the partition had no leader before its last change.
-fn was_leaderless_last(world: &World) -> bool {
-    let mut states = world
-        .metadata
-        .images()
-        .iter()
-        .skip(1)
-        .rev()
-        .map(|image| partition(image));
+/// Whether the partition had no leader before its last change, or a higher `min.insync.replicas` than now.
+fn was_blocked_at_last_change(world: &World) -> bool {
     let latest = partition(world.metadata.latest()).partition_epoch;
-    (states.find(|state| state.partition_epoch < latest))
-        .is_some_and(|before| before.leader.is_none())
+    let mut images = world.metadata.images().iter().skip(1).rev();
+    let before = images.find(|image| partition(image).partition_epoch < latest);
+    before.is_some_and(|image| {
+        partition(image).leader.is_none() || rules_in(image).min_insync_replicas > world.min_isr()
+    })
 }
 
 struct Recovery<'a> {

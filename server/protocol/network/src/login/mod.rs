@@ -51,7 +51,7 @@ pub(crate) enum Verdict {
     /// The login goes on with this response. No frame is looked at before the future has ended.
     Answer(ResponseBody, Option<BoxFuture<'static, ()>>),
     /// The client has logged in.
-    Done(ResponseBody, Session),
+    Done(ResponseBody, Arc<Session>),
     /// The login has failed: after the delay the response is sent, if there is one, and the connection closed.
     Failed(Failure),
     /// The connection is closed without a response; the text says why.
@@ -310,7 +310,7 @@ impl Login {
                 });
                 Verdict::Done(
                     frames::token(header, reply, lifetime_ms.unwrap_or(0)),
-                    session,
+                    Arc::new(session),
                 )
             }
         }

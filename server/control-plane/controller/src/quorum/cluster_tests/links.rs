@@ -106,21 +106,21 @@ fn a_leader_that_nobody_can_connect_to_stays_until_another_can_be_elected() {
     cluster.block_requests(dead, deaf);
     assert_eq!(epoch_after_a_minute(&cluster), epoch);
     let view = Arc::clone(cluster.handle(deaf).quorum());
-    let fences = || view.unreached_for(SESSION) < SESSION / 4;
-    assert!(!fences());
+    let fences = |cluster: &Cluster| cluster.on_clock(|| view.unreached_for(SESSION) < SESSION / 4);
+    assert!(!fences(&cluster));
 
     cluster.heal();
     cluster.run_for(SESSION / 2);
-    assert!(!fences(), "the brokers get a whole session");
-    cluster.wait_until("it fences again", fences);
+    assert!(!fences(&cluster), "the brokers get a whole session");
+    cluster.wait_until("it fences again", || fences(&cluster));
 
     cluster.block_requests(one, deaf);
     cluster.block_requests(dead, deaf);
     for _ in 0..40 {
-        view.on_observer_fetch(9, Uuid::nil(), 0, 0);
+        cluster.on_clock(|| view.on_observer_fetch(9, Uuid::nil(), 0, 0));
         cluster.run_for(Duration::from_millis(500));
     }
-    assert!(fences(), "a broker reaches it");
+    assert!(fences(&cluster), "a broker reaches it");
     cluster.restart(dead);
     cluster.leader_but(deaf);
 }

@@ -68,6 +68,12 @@ impl Cluster {
         self.run_watched(async { sleep(time).await });
     }
 
+    /// Calls something that reads the time.
+    pub(crate) fn on_clock<T>(&self, call: impl FnOnce() -> T) -> T {
+        let _entered = self.runtime.enter();
+        call()
+    }
+
     /// Waits until something has come by itself.
     #[track_caller]
     pub(crate) fn wait_until(&self, what: &str, mut is_so: impl FnMut() -> bool) {

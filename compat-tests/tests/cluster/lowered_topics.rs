@@ -15,7 +15,8 @@ const TRANSACTIONS: &str = "__transaction_state";
 const SHARE_STATE: &str = "__share_group_state";
 const SCHEMAS: &str = "_schemas";
 
-/// Three brokers without replication settings for the internal topics. Broker 1 runs a schema registry.
+/// Three brokers with `default.replication.factor=3`, and no setting for the internal topics. Broker 1 runs a schema
+/// registry.
 fn options() -> ClusterOptions {
     let registry = format!("127.0.0.1:{}", free_port().unwrap());
     ClusterOptions::new()
@@ -104,6 +105,41 @@ fn internal_topics_grow_with_the_cluster_across_a_restart_and_a_change_of_contro
         }
         assert!(!cluster.node(1).unwrap().log().contains("too few replicas"));
     });
+}
+
+#[test]
+fn internal_topics_grow_only_to_the_default_factor_of_their_creation() {
+    const DEFAULT: &str = "default.replication.factor";
+    for (on_controller, on_brokers, factor) in
+        [(None, None, 1), (None, Some(2), 2), (Some(2), None, 2)]
+    {
+        let shape = Shape::Separate {
+            controllers: 1,
+            brokers: 3,
+        };
+        let controller = shape.controllers()[0];
+        let mut options = options().shape(shape).unset(DEFAULT);
+        let values = [(controller, on_controller), (1, on_brokers)];
+        for (id, value) in values
+            .into_iter()
+            .filter_map(|(id, value)| Some((id, value?)))
+        {
+            options = options.set_on(id, DEFAULT, value);
+        }
+        for_stopped_highwater_cluster(&options, |cluster| {
+            start(cluster, &[controller, 1]);
+            assert_eq!(ask_for(cluster, TRANSACTIONS), 1);
+            cluster.stop(1).unwrap();
+            cluster.set_property(1, DEFAULT, 3).unwrap();
+            start(cluster, &[1, 2, 3]);
+            let advice = format!("--topic {TRANSACTIONS} --replication-factor 3 --execute");
+            eventually(Cluster::PATIENCE, "the warning", || {
+                let log = cluster.node(1).unwrap().log();
+                log.contains(&advice).then_some(())
+            });
+            assert_eq!(ask_for(cluster, TRANSACTIONS), factor);
+        });
+    }
 }
 
 #[test]

@@ -14,9 +14,9 @@
 //!
 //! | event | replicas | `min.insync.replicas` | note |
 //! |---|---|---|---|
-//! | broker 1 creates the topic | 1 | 1 | `1:3:2` |
-//! | broker 2 joins | 1, 2 | 1 | `2:3:2` |
-//! | broker 3 joins | 1, 2, 3 | 1 | `3:3:2` |
+//! | broker 1 creates the topic | 1 | 1 | `1:3:2:set` |
+//! | broker 2 joins | 1, 2 | 1 | `2:3:2:set` |
+//! | broker 3 joins | 1, 2, 3 | 1 | `3:3:2:set` |
 //! | both have caught up | 1, 2, 3 | 2 | |
 
 use std::fmt;
@@ -38,15 +38,21 @@ use super::topic_rules::{MIN_INSYNC_REPLICAS, ReplicationDefaults, TopicRules};
 pub const WANTED_TAG: i32 = 0x4857;
 
 const KEY_PREFIX: &str = "lowered.topic.";
+/// Ends the text of a [`Wanted`] that [is set](Wanted::is_set).
+const SET: &str = ":set";
 
-/// For an internal topic, what precedes `.replication.factor` and `.min.isr` in the names of a broker's settings.
+/// Each internal topic, with what precedes `.replication.factor` and `.min.isr` in the names of a broker's settings.
+pub const INTERNAL_TOPICS: [(&str, &str); 4] = [
+    (GROUP_METADATA_TOPIC, "offsets.topic"),
+    (TRANSACTION_STATE_TOPIC, "transaction.state.log"),
+    (SHARE_GROUP_STATE_TOPIC, "share.coordinator.state.topic"),
+    ("_schemas", "offsets.topic"),
+];
+
+/// The prefix of an [internal topic](INTERNAL_TOPICS).
 pub fn settings_prefix(topic: &str) -> Option<&'static str> {
-    match topic {
-        GROUP_METADATA_TOPIC | "_schemas" => Some("offsets.topic"),
-        TRANSACTION_STATE_TOPIC => Some("transaction.state.log"),
-        SHARE_GROUP_STATE_TOPIC => Some("share.coordinator.state.topic"),
-        _ => None,
-    }
+    let found = INTERNAL_TOPICS.iter().find(|(name, _)| *name == topic);
+    found.map(|(_, prefix)| *prefix)
 }
 
 /// What a topic would have been created with in a cluster of enough brokers.
@@ -55,15 +61,18 @@ pub struct Wanted {
     pub replicas: usize,
     /// The topic's own `min.insync.replicas` is raised to this, so 1 leaves it as it is.
     pub min_isr: usize,
+    /// Whether a setting of the broker asked for `replicas`. Releases 0.1.25 to 0.1.32 never said so.
+    pub is_set: bool,
 }
 
 impl Wanted {
     /// Reads what `to_string` has written.
     pub fn parse(text: &str) -> Option<Self> {
-        let (replicas, min_isr) = text.split_once(':')?;
+        let (replicas, min_isr) = text.trim_end_matches(SET).split_once(':')?;
         Some(Self {
             replicas: replicas.parse().ok()?,
             min_isr: min_isr.parse().ok()?,
+            is_set: text.ends_with(SET),
         })
     }
 
@@ -79,7 +88,8 @@ impl Wanted {
 
 impl fmt::Display for Wanted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.replicas, self.min_isr)
+        let suffix = if self.is_set { SET } else { "" };
+        write!(f, "{}:{}{suffix}", self.replicas, self.min_isr)
     }
 }
 

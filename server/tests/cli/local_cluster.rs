@@ -159,6 +159,28 @@ fn a_folder_keeps_its_controllers() {
 }
 
 #[test]
+fn an_enlarged_cluster_adds_replicas_only_by_the_command_that_it_prints() {
+    let site = Site::new();
+    let address = site.first.to_string();
+    let cluster =
+        site.start("--brokers 1 --topic orders --override offsets.topic.num.partitions=2");
+    let read = "consume orders -g billing -e";
+    tool(&address, read).unwrap();
+    cluster.stop();
+
+    let mut cluster = Running::spawn(&mut site.command("--brokers 2"));
+    let banner = read_until(&mut cluster, "Ctrl-C stops all");
+    let describe = || tool(&address, "topics describe __consumer_offsets");
+    until_printed(describe, &["ReplicationFactor: 1"]);
+    let command = banner.lines().find(|line| line.contains(" rebalance "));
+    let added = program("sh")
+        .args(["-c", command.expect(&banner)])
+        .run_to_end();
+    assert!(added.status.success(), "{}", stderr(&added));
+    until_printed(describe, &["ReplicationFactor: 2"]);
+}
+
+#[test]
 fn a_controller_without_its_directory_is_still_part_of_the_cluster() {
     let site = Site::new();
     site.start("--brokers 1 --controllers 3").stop();

@@ -27,6 +27,7 @@ fn lowered(partitions: usize, brokers: &[i32]) -> ClusterImage {
     let wanted = Wanted {
         replicas: 3,
         min_isr: 2,
+        is_set: true,
     };
     apply(&image, &[wanted.note(&created)])
 }

@@ -64,21 +64,28 @@ fn due_step(image: &ClusterImage, config: &DynamicConfig) -> Option<Step> {
     })
 }
 
-/// Limits `wanted` to what a user has set for an internal topic since its creation. These are settings of brokers, and
-/// mean nothing on a node that is only a controller.
+/// Limits what is `wanted` for an internal topic to this node's settings.
 fn within_settings(config: &DynamicConfig, topic: &str, wanted: Wanted) -> Wanted {
-    let is_broker = config.current().quorum.roles.broker;
-    let Some(prefix) = settings_prefix(topic).filter(|_| is_broker) else {
+    let Some(prefix) = settings_prefix(topic) else {
         return wanted;
     };
     let entries = config.static_config().entries();
-    let limited = |suffix: &str, value: usize| {
-        let setting = entries.get(&format!("{prefix}.{suffix}"));
-        let limit = setting.and_then(|text| text.trim().parse().ok());
-        limit.map_or(value, |limit| value.min(limit))
+    let setting = |key: &str| entries.get(key)?.trim().parse::<usize>().ok();
+    let default_factor = setting("default.replication.factor");
+    let factor = setting(&format!("{prefix}.replication.factor"));
+    // The topic's own settings are those of brokers, and mean nothing on a node that is only a controller.
+    let is_broker = config.current().quorum.roles.broker;
+    let limit = match (wanted.is_set, factor) {
+        (true, _) => factor.filter(|_| is_broker),
+        (false, None) => Some(default_factor.unwrap_or(1)),
+        // The topic was created under other settings, so today's default tells nothing about that time.
+        (false, Some(_)) => Some(1),
     };
+    let replicas = limit.map_or(wanted.replicas, |limit| wanted.replicas.min(limit));
+    let min_isr = setting(&format!("{prefix}.min.isr")).filter(|_| is_broker);
     Wanted {
-        replicas: limited("replication.factor", wanted.replicas),
-        min_isr: limited("min.isr", wanted.min_isr),
+        replicas,
+        min_isr: wanted.min_isr.min(min_isr.unwrap_or(replicas)),
+        ..wanted
     }
 }

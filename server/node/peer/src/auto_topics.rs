@@ -301,6 +301,7 @@ impl AutoTopicCreation {
                 let wanted = Wanted {
                     replicas: entry.replicas.unsigned_abs().into(),
                     min_isr: 1,
+                    is_set: true,
                 };
                 entry.replicas = brokers;
                 return lowered_from(creatable(&entry), wanted);

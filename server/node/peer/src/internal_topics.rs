@@ -14,8 +14,9 @@ use highwater_replication::cluster::topic_name::{
 };
 use tokio::time::{Instant, timeout_at};
 
-/// Kafka's default. A cluster with fewer brokers gets one replica on each, and the others as it grows.
+/// Kafka's default. A cluster with fewer brokers gets one replica on each.
 const DEFAULT_REPLICATION_FACTOR: usize = 3;
+const DEFAULT_FACTOR_KEY: &str = "default.replication.factor";
 /// Brokers that were started together have registered within this time.
 const STARTUP_WINDOW: Duration = Duration::from_secs(5);
 
@@ -83,9 +84,11 @@ impl InternalTopic {
         config.is_set_at_start(key).then_some(factor)
     }
 
-    /// What the topic is to get later, if it gets only `factor` replicas for lack of brokers.
+    /// What the topic is to get later, if it gets only `factor` replicas for lack of brokers. Without a
+    /// `default.replication.factor` on this broker, the controller limits that to its own.
     pub(super) fn wanted_beyond(self, config: &DynamicConfig, factor: i16) -> Option<Wanted> {
-        let full_factor = DEFAULT_REPLICATION_FACTOR as i16;
+        let replicas = expected_brokers(config);
+        let full_factor = replicas as i16;
         if factor >= full_factor || self.configured_factor(config).is_some() {
             return None;
         }
@@ -94,8 +97,9 @@ impl InternalTopic {
             .iter()
             .find(|(key, _)| *key == "min.insync.replicas");
         Some(Wanted {
-            replicas: DEFAULT_REPLICATION_FACTOR,
+            replicas,
             min_isr: min_isr.and_then(|(_, text)| text.parse().ok()).unwrap_or(1),
+            is_set: config.is_set_at_start(DEFAULT_FACTOR_KEY),
         })
     }
 
@@ -190,6 +194,15 @@ impl InternalTopic {
     }
 }
 
+/// How many brokers the internal topics are meant for: three, unless a smaller `default.replication.factor` is set.
+fn expected_brokers(config: &DynamicConfig) -> usize {
+    if !config.is_set_at_start(DEFAULT_FACTOR_KEY) {
+        return DEFAULT_REPLICATION_FACTOR;
+    }
+    let factor = config.current().default_replication_factor.unsigned_abs();
+    DEFAULT_REPLICATION_FACTOR.min(factor as usize)
+}
+
 /// Chooses the replication factor from the size of the cluster.
 #[derive(Debug, Clone)]
 pub(super) struct ClusterSize {
@@ -221,14 +234,9 @@ impl ClusterSize {
 
     /// One replica for each registered broker up to three. A broker that has just started
     /// waits for the others: a consumer that asks the first one up must not leave all offsets on it.
-    /// A smaller `default.replication.factor` that is set tells how many brokers to expect.
     pub(super) async fn replication_factor(&self, settings: &DynamicConfig) -> i16 {
-        let config = settings.current();
-        let mut expected = DEFAULT_REPLICATION_FACTOR;
-        if settings.is_set_at_start("default.replication.factor") {
-            expected = expected.min(config.default_replication_factor.unsigned_abs() as usize);
-        }
-        if !config.quorum.is_quorum_of_one() {
+        let expected = expected_brokers(settings);
+        if !settings.current().quorum.is_quorum_of_one() {
             let complete = self
                 .metadata
                 .wait_for(|image| image.brokers().len() >= expected);
@@ -252,7 +260,11 @@ pub fn warn_of_too_few_replicas(
         Vec::from_iter(InternalTopic::of_node(config).map(|topic| replica_check(topic, config)));
     checks.iter().for_each(|check| check(image));
     Box::new(move |image, delta| {
-        if !delta.changed_brokers.is_empty() || !delta.created_topics.is_empty() {
+        // The controller's notes of lowered topics are configs.
+        if !delta.changed_brokers.is_empty()
+            || !delta.created_topics.is_empty()
+            || !delta.changed_configs.is_empty()
+        {
             checks.iter().for_each(|check| check(image));
         }
     })

@@ -5,8 +5,11 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use highwater_broker::log_dirs;
+use highwater_replication::cluster::lowered::INTERNAL_TOPICS;
 
-use super::plan::{Controllers, FIRST_DEDICATED_ID, MAX_CONTROLLERS, node_name};
+use super::plan::{
+    Controllers, FIRST_DEDICATED_ID, MAX_CONTROLLERS, node_name, replication_factor,
+};
 
 /// The cluster whose data is in a folder.
 pub(super) struct StoredCluster {
@@ -52,16 +55,40 @@ impl StoredCluster {
     }
 }
 
-/// The id of the last voter in the first broker's properties file.
+/// If the last run in `dir` had fewer than so many `brokers`, the internal topics that now have too few replicas, each
+/// with what precedes `.replication.factor` in the name of its setting.
+pub(super) fn short_topics(
+    dir: &Path,
+    brokers: u16,
+) -> anyhow::Result<Vec<(&'static str, &'static str)>> {
+    let factor = replication_factor(brokers);
+    let earlier = last_setting(dir, "default.replication.factor")?;
+    let is_enlarged = earlier.is_some_and(|text| text.parse().is_ok_and(|had: u16| had < factor));
+    let is_short = |topic: &str| {
+        let folders = (1..=brokers).map(|id| dir.join(node_name(id)).join(format!("{topic}-0")));
+        (1..factor.into()).contains(&folders.filter(|folder| folder.is_dir()).count())
+    };
+    let topics = INTERNAL_TOPICS.into_iter();
+    Ok(Vec::from_iter(
+        topics.filter(|(topic, _)| is_enlarged && is_short(topic)),
+    ))
+}
+
+/// The id of the last voter of the last run.
 fn last_voter(dir: &Path) -> anyhow::Result<Option<u16>> {
+    let voters = last_setting(dir, "controller.quorum.voters")?;
+    Ok(voters.and_then(|voters| voters.rsplit(',').next()?.split_once('@')?.0.parse().ok()))
+}
+
+/// What the last run has set for the first broker, before the overrides.
+fn last_setting(dir: &Path, key: &str) -> anyhow::Result<Option<String>> {
     let file = dir.join(node_name(1)).with_extension("properties");
     let bytes = match std::fs::read(&file) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         read => read.with_context(|| format!("cannot read {}", file.display()))?,
     };
-    Ok(String::from_utf8_lossy(&bytes).lines().find_map(|line| {
-        let voters = line.strip_prefix("controller.quorum.voters=")?;
-        let (id, _) = voters.rsplit(',').next()?.split_once('@')?;
-        id.parse().ok()
-    }))
+    let text = String::from_utf8_lossy(&bytes);
+    let mut lines = text.lines();
+    let value = lines.find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
+    Ok(value.map(str::to_owned))
 }

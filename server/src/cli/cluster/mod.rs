@@ -25,6 +25,7 @@ use self::folder::StoredCluster;
 use self::outage::{Outages, PROBE_INTERVAL};
 use self::plan::{
     ClusterPlan, Controllers, FIRST_DEDICATED_ID, MAX_CONTROLLERS, NodePlan, node_name,
+    replication_factor,
 };
 use super::secure::{self, Mode, Secured, SecurityArguments};
 use super::shortcuts::{CONSOLE_PORT, REGISTRY_PORT, Topics, is_among, topic_variables};
@@ -122,7 +123,16 @@ async fn run(arguments: &ClusterArguments) -> anyhow::Result<ExitCode> {
         (None, Some(count)) => Controllers::Dedicated(count),
         (None, None) => Controllers::Combined,
     };
+    let short_topics = folder::short_topics(&data_dir, arguments.brokers)?
+        .into_iter()
+        .filter(|(_, prefix)| {
+            !is_among(
+                &format!("{prefix}.replication.factor"),
+                &arguments.overrides,
+            )
+        });
     let plan = ClusterPlan {
+        short_topics: short_topics.map(|(topic, _)| topic).collect(),
         first_registry_port: registry.map(|port| port.unwrap_or(REGISTRY_PORT)),
         first_console_port: arguments.console.map(|port| port.unwrap_or(CONSOLE_PORT)),
         brokers: arguments.brokers,
@@ -316,12 +326,20 @@ fn print_ready(
     }
     let program = super::ready::program();
     let options = super::ready::connection_options(&bootstrap, secured);
+    let factor = replication_factor(plan.brokers);
+    if !plan.short_topics.is_empty() {
+        text += &format!(
+            "\nThe internal topics were created for fewer brokers. If the new ones are to stay, add replicas:\n  \
+             {program} rebalance --bootstrap-server {bootstrap}{} --topic {} --replication-factor {factor} --execute\n",
+            secured.map(Secured::client_arguments).unwrap_or_default(),
+            plan.short_topics.join(",")
+        );
+    }
     text += &format!(
         "\nTry it:\n  \
-         {program} topics create orders --partitions 3 --replication-factor {}{options}\n{}  \
+         {program} topics create orders --partitions 3 --replication-factor {factor}{options}\n{}  \
          kill -9 <pid> of one, then {program} topics describe orders{options}\n\
          Ctrl-C stops all.\n\n",
-        plan.brokers.min(3),
         super::ready::examples(&bootstrap, secured, "orders")
     );
     // A reader that has gone away does not matter.

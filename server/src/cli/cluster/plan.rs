@@ -1,4 +1,4 @@
-//! Which nodes a cluster on one machine has, and the settings of each: from the arguments alone.
+//! Which nodes a cluster on one machine has, and the settings of each.
 
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -38,6 +38,8 @@ pub(super) struct ClusterPlan {
     pub(super) data_dir: PathBuf,
     /// `key=value` settings of every node; they win.
     pub(super) overrides: Vec<String>,
+    /// The internal topics that a run with fewer brokers has left with too few replicas.
+    pub(super) short_topics: Vec<&'static str>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -169,7 +171,7 @@ impl ClusterPlan {
                 self.controller_port(id)
             ));
         }
-        let factor = self.brokers.min(REPLICATION_FACTOR).to_string();
+        let factor = replication_factor(self.brokers).to_string();
         // Two copies before an answer where a third may be down.
         let state_min_isr = self.brokers.min(2).to_string();
         let settings = [
@@ -200,7 +202,7 @@ impl ClusterPlan {
         let mut text = String::from(
             "# Written by `highwater cluster` at each start: use --override to change settings.\n",
         );
-        for (key, value) in settings.iter().filter(|(key, _)| !self.is_lowered(key)) {
+        for (key, value) in settings.iter().filter(|(key, _)| !self.is_left_out(key)) {
             let _ = writeln!(text, "{key}={value}");
         }
         if let Some(port) = self.console_port(id) {
@@ -219,13 +221,17 @@ impl ClusterPlan {
         text
     }
 
-    /// Whether this is a setting of an internal topic that needs more brokers. It is left out, so that the brokers
-    /// lower it themselves, and raise it when the cluster is started with more of them.
-    fn is_lowered(&self, key: &str) -> bool {
+    /// Two brokers choose the factors of the internal topics themselves, so that one of them can be drained. A cluster
+    /// that has just been enlarged sets them, which ends the growth that an earlier release may have planned.
+    fn is_left_out(&self, key: &str) -> bool {
         let is_factor = key.ends_with(".replication.factor") && key != "default.replication.factor";
-        (is_factor && self.brokers < REPLICATION_FACTOR)
-            || (key.ends_with(".min.isr") && self.brokers == 1)
+        is_factor && self.brokers == 2 && self.short_topics.is_empty()
     }
+}
+
+/// The replicas of a topic that asks for no number, in a cluster of so many `brokers`.
+pub(super) fn replication_factor(brokers: u16) -> u16 {
+    brokers.min(REPLICATION_FACTOR)
 }
 
 pub(super) fn node_name(id: u16) -> String {
@@ -254,6 +260,7 @@ mod tests {
             first_registry_port: None,
             data_dir: PathBuf::from("/data"),
             overrides: vec!["min.insync.replicas=2".to_owned()],
+            short_topics: Vec::new(),
         }
     }
 
@@ -309,12 +316,12 @@ mod tests {
     }
 
     #[test]
-    fn a_small_cluster_leaves_its_internal_topics_free_to_grow() {
-        for (brokers, factor, min_isr) in [(1, "1", None), (2, "2", Some("2"))] {
+    fn only_two_brokers_leave_their_internal_topics_free_to_shrink() {
+        for (brokers, size, factor) in [(1, "1", Some("1")), (2, "2", None)] {
             let node = &plan(brokers).nodes().expect("a cluster")[0];
-            assert_eq!(setting(node, "default.replication.factor"), Some(factor));
-            assert_eq!(setting(node, "offsets.topic.replication.factor"), None);
-            assert_eq!(setting(node, "transaction.state.log.min.isr"), min_isr);
+            assert_eq!(setting(node, "default.replication.factor"), Some(size));
+            assert_eq!(setting(node, "offsets.topic.replication.factor"), factor);
+            assert_eq!(setting(node, "transaction.state.log.min.isr"), Some(size));
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod checks;
 mod expected;
+mod growth;
 
 use std::net::SocketAddr;
 use std::path::Path;

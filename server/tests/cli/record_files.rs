@@ -190,6 +190,18 @@ fn the_tool_decides_how_decimals_and_bytes_are_spelt() {
     for expected in ["is read as 128.48", "remove the quotes"] {
         assert!(stderr(&output).contains(expected), "{output:?}");
     }
+    let ambiguous = proxy.replace("JSON", r#"{"id":"20"}"#);
+    let options = ["--decimals digits", "--decimals bytes", "128.48"];
+    broker.assert_says("produce t -j", &ambiguous, 1, &options);
+    for line in [&ambiguous, &lines[1], r#"{"value":{"id":"20"}}"#] {
+        for (decimals, amount) in [("digits", 20.0), ("bytes", 128.48)] {
+            let command = format!("produce t -j --decimals {decimals}");
+            let output = broker.try_with(&command, line.as_bytes());
+            assert!(output.status.success(), "{line}: {output:?}");
+            assert!(!stderr(&output).contains("decimal"), "{output:?}");
+            assert_eq!(broker.records("t --last 1")[0]["value"]["id"], amount);
+        }
+    }
     register_value(
         &broker,
         3,
@@ -198,4 +210,6 @@ fn the_tool_decides_how_decimals_and_bytes_are_spelt() {
     let akhq = r#"{"partition":0,"offset":0,"valueSchemaId":9,"value":TEXT}"#;
     check(akhq, json!("aGk="), json!("hi"), false);
     check(kcat, json!({"Id": "hi"}), json!("hi"), false);
+    register_value(&broker, 4, &json!(["null", "long"]));
+    check(console, json!(i64::MAX.to_string()), json!(i64::MAX), false);
 }

@@ -30,6 +30,27 @@ impl FromStr for Contents {
     }
 }
 
+/// What an Avro decimal in quotes has, where it could have either.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Decimals {
+    Digits,
+    /// One character for each byte.
+    Bytes,
+}
+
+impl FromStr for Decimals {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Self> {
+        match text {
+            "digits" => Ok(Self::Digits),
+            "bytes" => Ok(Self::Bytes),
+            _ => bail!("`digits` or `bytes` is expected in place of `{text}`"),
+        }
+    }
+}
+
 /// What the user says about a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Options {
@@ -39,13 +60,15 @@ pub struct Options {
     pub key_field: Option<String>,
     /// What stands between the key and the value in lines of text.
     pub key_separator: Option<String>,
+    /// `None` leaves it to the tool that has saved the file.
+    pub decimals: Option<Decimals>,
 }
 
 impl Options {
     /// Splits `PATH[:NAME=VALUE]...` into the path and its options.
     pub fn split_off(mut path: &str) -> Result<(&str, Self)> {
         let mut options = Self::default();
-        let names = [":as=", ":key-field=", ":key-separator="];
+        let names = [":as=", ":decimals=", ":key-field=", ":key-separator="];
         while let Some((start, name)) = names
             .iter()
             .filter_map(|name| Some((path.rfind(name)?, *name)))
@@ -54,6 +77,7 @@ impl Options {
             match (name, &path[start + name.len()..]) {
                 (_, "") => bail!("{name} needs a value"),
                 (":as=", contents) => options.contents = Some(contents.parse()?),
+                (":decimals=", decimals) => options.decimals = Some(decimals.parse()?),
                 (":key-field=", field) => options.key_field = Some(field.to_owned()),
                 (_, separator) => options.key_separator = Some(separator.replace("\\t", "\t")),
             }

@@ -23,7 +23,7 @@ mod values;
 mod writer;
 
 use bytes::Bytes;
-pub use contents::{Contents, Options};
+pub use contents::{Contents, Decimals, Options};
 pub use exports::is_export;
 pub use reader::{Reader, read};
 pub use schemas::{Choice, Encoded, Origin, SchemaName, Schemas};

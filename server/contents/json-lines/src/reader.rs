@@ -153,10 +153,16 @@ impl Reader {
             Ok(mut line) => {
                 self.apply_base64(number, &mut line)?;
                 let is_of_rpk = line.is_of_rpk();
-                let is_export = is_of_rpk || (line.is_of_proxy() && line.has_value_before_offset);
+                let origin = if is_of_rpk {
+                    Origin::PossiblyDecoded
+                } else if line.is_of_proxy() && line.has_value_before_offset {
+                    Origin::OwnOrProxy
+                } else {
+                    Origin::Own
+                };
                 for field in [&mut line.key, &mut line.value] {
-                    if is_export && field.schema.is_none() {
-                        field.origin = Origin::PossiblyDecoded;
+                    if field.schema.is_none() {
+                        field.origin = origin;
                     }
                 }
                 take(self.entry(number, line, is_of_rpk)?);
@@ -217,7 +223,10 @@ impl Reader {
             .warn(Warning::Doubt(doubt), number, |topic| doubt.text(topic));
     }
 
-    fn entry(&mut self, number: u64, line: Line<'_>, is_of_rpk: bool) -> Result<Entry> {
+    fn entry(&mut self, number: u64, mut line: Line<'_>, is_of_rpk: bool) -> Result<Entry> {
+        for field in [&mut line.key, &mut line.value] {
+            field.origin = field.origin.with(self.target.options.decimals);
+        }
         self.check_order(number, &line);
         if !self.target.ignores_timestamps && line.timestamp.is_some_and(|it| SECONDS.contains(&it))
         {

@@ -3,6 +3,8 @@
 use anyhow::Result;
 use uuid::Uuid;
 
+use crate::Decimals;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SchemaName {
     /// With a version, or else the latest.
@@ -32,9 +34,23 @@ pub enum Origin {
     PossiblyDecoded,
     /// A source that has a decimal's digits more often than its bytes.
     ProbablyOwn,
+    /// A person, or the REST proxy, whose records have our fields. No decimal is guessed.
+    OwnOrProxy,
     /// Its spelling depends on its release, which the export does not name.
     RedpandaConsole,
     Akhq,
+}
+
+impl Origin {
+    /// The origin that spells as the user has said.
+    pub(crate) fn with(self, decimals: Option<Decimals>) -> Self {
+        match (decimals, self) {
+            (None, _) | (_, Self::Akhq) => self,
+            (Some(Decimals::Digits), Self::Own | Self::RedpandaConsole) => self,
+            (Some(Decimals::Digits), _) => Self::ProbablyOwn,
+            (Some(Decimals::Bytes), _) => Self::Decoded,
+        }
+    }
 }
 
 pub struct Encoded {

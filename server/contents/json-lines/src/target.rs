@@ -294,22 +294,28 @@ impl Target {
         let (name, header) = (part.name(), part.header());
         let has_header = entry.headers.iter().any(|(key, _)| key == header);
         ensure!(!has_header, "the header {header} would override the schema");
+        // Redpanda Console also leaves open how it has printed other bytes.
+        let is_settled = self.options.decimals.is_some() && origin != Origin::RedpandaConsole;
+        let loader = self.loader;
         let schemas = self.schemas()?;
         schemas.check(choice)?;
         let (encoded, guess) = (schemas.encode_from(origin, choice, json))
             .map_err(|cause| anyhow!("the {name} does not fit the schema: {cause}"))?;
-        if let Some(guess) = guess {
+        if let Some(guess) = guess.filter(|_| !is_settled) {
             let own = schemas.encode(choice, json);
             let (kind, advice) = if own.is_ok_and(|own| own.data != encoded.data) {
-                (
-                    Warning::ChangingGuess(part),
-                    "A number in quotes can be read as a decimal's bytes; if the number is meant, remove the quotes",
-                )
+                let digits = loader.add_option("decimals", "digits");
+                let advice = format!("If the number is meant, remove the quotes, or {digits}");
+                ensure!(
+                    origin != Origin::OwnOrProxy,
+                    "the {name} has a decimal in quotes that could be digits or bytes. {advice}. If the REST proxy has \
+                     saved the record, {}, so that {guess}",
+                    loader.add_option("decimals", "bytes")
+                );
+                (Warning::ChangingGuess(part), advice)
             } else {
-                (
-                    Warning::Guess(part),
-                    "For an exact copy, save the records with `consume --json`",
-                )
+                let advice = "For an exact copy, save the records with `consume --json`";
+                (Warning::Guess(part), advice.to_owned())
             };
             self.warn(kind, entry.line, |_| {
                 format!("in the {name}, {guess}, but the export does not show whether that was meant. {advice}.")

@@ -98,7 +98,7 @@ impl Schemas for Registered {
         let spelling = match origin {
             Origin::Own => Spelling::Own,
             Origin::Decoded => Spelling::Avro,
-            Origin::PossiblyDecoded => Spelling::AvroOrPlain,
+            Origin::PossiblyDecoded | Origin::OwnOrProxy => Spelling::AvroOrPlain,
             Origin::ProbablyOwn => Spelling::PlainOrAvro,
             Origin::RedpandaConsole => Spelling::AvroOrGo,
             Origin::Akhq => Spelling::Base64,

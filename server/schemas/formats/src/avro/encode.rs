@@ -20,22 +20,30 @@ impl Schema {
 
     pub(crate) fn encode_spelt(&self, json: &str, spelling: Spelling) -> Result<Checked> {
         let value = Json::parse_nested(json, MAX_JSON_DEPTH)?;
-        let mut encoder = Encoder {
-            nodes: &self.nodes,
-            data: Vec::new(),
-            work: Work::for_record(json),
-            chosen: HashMap::new(),
-            misfit: None,
-            spelling,
-            guess: None,
+        let encode = |takes_quoted_longs| {
+            let mut encoder = Encoder {
+                nodes: &self.nodes,
+                data: Vec::new(),
+                work: Work::for_record(json),
+                chosen: HashMap::new(),
+                misfit: None,
+                spelling,
+                takes_quoted_longs,
+                guess: None,
+            };
+            let encoded = encoder.any(self.root, &value, Source::Record, 0);
+            encoded.map(|()| encoder)
         };
-        encoder.any(self.root, &value, Source::Record, 0)?;
+        // A string is a `long` only as a last resort, so that it does not take a union from a branch that has text.
         let Encoder {
             mut data,
             misfit,
             guess,
             ..
-        } = encoder;
+        } = encode(false).or_else(|error| match error.limit() {
+            Some(_) => Err(error),
+            None => encode(true),
+        })?;
         if self.is_bare_bytes() {
             data = Reader(&data).bytes()?.to_vec();
         }
@@ -64,6 +72,7 @@ struct Encoder<'a> {
     /// The first value that does not fit its logical type.
     misfit: Option<crate::Error>,
     spelling: Spelling,
+    takes_quoted_longs: bool,
     guess: Option<String>,
 }
 
@@ -97,6 +106,13 @@ impl<'a> Encoder<'a> {
             Source::Record => self.spelling.respell(node, value),
             Source::Default => None,
         };
+        if self.takes_quoted_longs
+            && source == Source::Record
+            && let Some(number) = quoted_long(node, value)
+        {
+            write_long(number, &mut self.data);
+            return Ok(());
+        }
         let own = respelt.as_ref().map_or(value, |respelt| &respelt.value);
         write_scalar(node, own, source, &mut self.data)
             .ok_or_else(|| Error::misfit(node, value))?;
@@ -249,6 +265,13 @@ fn long(node: &Node, value: &Json, source: Source) -> Option<i64> {
         (Source::Record, _) => value.parse_number::<Number>()?.to_integer(),
         (Source::Default, _) => None,
     })
+}
+
+/// JavaScript programs quote a `long` that a double cannot hold. In a time, fewer digits may be a date such as 20250131.
+fn quoted_long(node: &Node, value: &Json) -> Option<i64> {
+    let number: i64 = value.as_str()?.parse().ok()?;
+    let is_large = number.unsigned_abs() >> f64::MANTISSA_DIGITS > 0;
+    (node.is(Primitive::Long) && (is_large || Time::of(node).is_none())).then_some(number)
 }
 
 /// A number with or without quotes, or the name of NaN or an infinity. No number becomes an infinity.

@@ -11,7 +11,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use highwater_cluster_client::producer::Record;
 use highwater_json_lines::input::Format;
-use highwater_json_lines::{Contents, Entry, Part, Reader, Target, is_export};
+use highwater_json_lines::{Contents, Decimals, Entry, Part, Reader, Target, is_export};
 use serde::de::IgnoredAny;
 
 use super::encoding::{SchemaOptions, encode};
@@ -65,6 +65,10 @@ pub(crate) struct ProduceArguments {
     /// With --json: the strings in this field are Base64, as in the REST proxy's binary format
     #[arg(long, value_name = "FIELD", requires = "json", value_delimiter = ',', value_parser = ["key", "value"])]
     base64: Vec<String>,
+
+    /// With --json: whether an Avro decimal in quotes, such as "20", has digits, or one character for each byte [default: the tool that has saved the records decides]
+    #[arg(long, value_name = "digits|bytes", requires = "json")]
+    decimals: Option<Decimals>,
 
     /// Send the bytes between line feeds as they are, without converting text to UTF-8
     #[arg(long, conflicts_with_all = READER)]
@@ -148,6 +152,7 @@ pub(crate) async fn run(
         target.ignores_timestamps = arguments.ignore.contains(&Ignored::Timestamp);
         target.options.contents = contents;
         target.options.key_field = arguments.key_field;
+        target.options.decimals = arguments.decimals;
         target.inform = Some(Arc::new(warn));
         Box::pin(work.begin_loading(&mut target)).await?;
         let mut reader = Reader::new(target);

@@ -234,6 +234,20 @@ fn a_value_that_would_change_is_refused() {
 }
 
 #[test]
+fn a_long_may_be_in_quotes_where_no_other_type_takes_them() {
+    let time = "{'type':'long','logicalType':'timestamp-nanos'}";
+    for schema in ["'long'", "['null','long']", time].map(parse) {
+        assert_eq!(
+            round_trip(&schema, "'9007199254740993'"),
+            "9007199254740993"
+        );
+    }
+    assert!(parse(time).encode("\"20250131\"").is_err());
+    let union = parse("['long','double']");
+    assert_eq!(union.encode("\"5\"").unwrap()[0], 2, "the second branch");
+}
+
+#[test]
 fn equal_numbers_are_encoded_alike() {
     for schema in ["'int'", "'long'", "'float'", "['double','int']", MONEY].map(parse) {
         for spelling in [

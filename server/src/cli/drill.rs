@@ -18,10 +18,10 @@ pub(super) fn drill(arguments: &DrillArguments) -> ExitCode {
     }))
 }
 
-/// Prints the command's raw wait status for the drill to read, or why there is none.
+/// Prints how the command has ended for the drill to read, or why it has not.
 pub(super) fn guard(command: &[OsString]) -> anyhow::Result<ExitCode> {
     Ok(match runtime()?.block_on(highwater_drill::guard(command)) {
-        Ok(status) => print(&status.to_string()),
+        Ok(report) => print(&report),
         Err(error) => print(&format!("{error:#}")),
     })
 }

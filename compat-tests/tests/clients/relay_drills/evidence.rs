@@ -55,6 +55,32 @@ fn confluent_kafka_gets_one_sigterm_behind_a_launcher_that_passes_it_on() {
 }
 
 #[test]
+fn sigterm_that_a_script_keeps_from_confluent_kafka_is_not_judged() {
+    let options = words("--output out --expect at-least-once --scenario sigterm --json");
+    // The second script has ended the application, and is only slow.
+    for (script, verdict, notes) in [
+        (
+            r#"trap 'echo cleaning up' TERM; "$@" flushing; exit"#,
+            "not_judged",
+            0,
+        ),
+        (
+            r#"trap 'kill $!; wait; sleep 60' TERM; "$@" flushing & wait"#,
+            "passed",
+            1,
+        ),
+    ] {
+        let (mut command, _folder) = command(&options);
+        command.args(["sh", "-c", script, "sh", &python()]);
+        command.arg(client_sources("confluent-kafka").join("relays.py"));
+        let report = report(command);
+        assert_eq!(row(&report, "sigterm")["verdict"], verdict, "{report:#}");
+        let advice = report["notes"].to_string();
+        assert_eq!(advice.matches("--topic in:3").count(), notes, "{advice}");
+    }
+}
+
+#[test]
 fn dead_letters_of_confluent_kafka_count_although_the_input_has_a_bad_record() {
     let options = "--expect at-least-once --output dead --id value.name";
     drill("diverting", options, &[("final-error", "passed")], 0);

@@ -28,6 +28,8 @@ pub(crate) struct Application {
     addresses: Addresses,
     pub(crate) output: Transcript,
     pub(crate) exits: Vec<ExitStatus>,
+    /// Whether its latest exit was by SIGKILL, after a SIGTERM that had not reached all its clients.
+    pub(crate) had_unsignalled: bool,
 }
 
 /// The result of `--check` or `--reset`.
@@ -46,6 +48,7 @@ impl Application {
             addresses: addresses.clone(),
             output: Transcript::default(),
             exits: Vec::new(),
+            had_unsignalled: false,
         })
     }
 
@@ -100,6 +103,7 @@ impl Application {
         };
         let status = process.status()?;
         if let Some(status) = status {
+            self.had_unsignalled = process.had_unsignalled;
             self.process = None;
             self.exits.push(status);
         }

@@ -11,13 +11,14 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::Semaphore;
 
 use crate::arguments::DrillArguments;
+use crate::blind_spots::blind_spots;
 use crate::cause::History;
 use crate::child::until_dropped_have_ended;
 use crate::input::{Input, PARTS};
 use crate::judge::Judge;
 use crate::kill_evidence::Repeats;
 use crate::reference::{LEFT_OVER, Reference};
-use crate::report::{Report, Row};
+use crate::report::{HELD, Report, Row};
 use crate::run::{Halt, MISSED, Run};
 use crate::scenario::{SCENARIOS, Scenario, Step};
 use crate::steps::{Doubt, Performer, check_reachable};
@@ -111,6 +112,10 @@ async fn fill(arguments: &DrillArguments, report: &mut Report) -> Result<()> {
             row.scenario, row.verdict
         ));
         report.scenarios.push(row);
+    }
+    if report.exit_code() == HELD {
+        let untried = blind_spots(&input, &arguments.output, &reference.habits);
+        report.notes.extend(untried);
     }
     Ok(())
 }

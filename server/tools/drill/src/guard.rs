@@ -10,6 +10,7 @@
 use std::ffi::OsString;
 use std::io;
 use std::os::fd::AsFd as _;
+use std::os::unix::fs::FileTypeExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -31,8 +32,12 @@ const INTERVAL: Duration = Duration::from_millis(20);
 /// Ends the attempts to kill a process that does not die, such as one of another user.
 const KILL_ROUNDS: usize = 250;
 
-/// Runs the command `words` with its output on stderr, and returns its raw wait status once all its processes have ended.
-pub async fn guard(words: &[OsString]) -> Result<i32> {
+/// Follows the status in a guard's report if SIGKILL has met a client that had not been sent SIGTERM.
+pub(crate) const UNSIGNALLED: &str = " unsignalled";
+
+/// Runs the command `words` with its output on stderr. Once all its processes have ended, returns the report for the
+/// drill, which begins with the command's raw wait status.
+pub async fn guard(words: &[OsString]) -> Result<String> {
     let mut terminations = signal(SignalKind::terminate())?;
     let mut drill = pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)?;
     let has_orphans = adopt_orphans();
@@ -50,6 +55,7 @@ pub async fn guard(words: &[OsString]) -> Result<i32> {
         }
     }
     family.freeze();
+    let has_unsignalled = is_terminating && family.has_unsignalled_client();
     for _ in 0..KILL_ROUNDS {
         if !family.reap() {
             break;
@@ -57,7 +63,9 @@ pub async fn guard(words: &[OsString]) -> Result<i32> {
         family.signal(Signal::KILL);
         sleep(INTERVAL).await;
     }
-    family.status.context("the command cannot be killed")
+    let status = family.status.context("the command cannot be killed")?;
+    let remark = if has_unsignalled { UNSIGNALLED } else { "" };
+    Ok(format!("{status}{remark}"))
 }
 
 /// Returns whether orphans become children of this process, and can be listed. Some emulators refuse that.
@@ -149,6 +157,16 @@ impl Family {
         }
     }
 
+    /// Whether a process that may be the application has had no SIGTERM from the guard. One without a socket, such as
+    /// the `sleep` of a slow shutdown, cannot be.
+    fn has_unsignalled_client(&self) -> bool {
+        let is_unsignalled = |pid: &Pid| !self.terminated.contains(pid);
+        descendants()
+            .into_iter()
+            .filter(is_unsignalled)
+            .any(has_socket)
+    }
+
     /// Keeps the command from finishing its work in the milliseconds that it takes to find all processes.
     fn freeze(&self) {
         if let Some(group) = self.group {
@@ -190,6 +208,12 @@ fn descendants() -> Vec<Pid> {
         found.push(others.swap_remove(index).0);
     }
     found.split_off(1)
+}
+
+fn has_socket(pid: Pid) -> bool {
+    let files = std::fs::read_dir(format!("/proc/{}/fd", pid.as_raw_nonzero()));
+    let mut files = files.into_iter().flatten().flatten();
+    files.any(|file| std::fs::metadata(file.path()).is_ok_and(|open| open.file_type().is_socket()))
 }
 
 /// Reads `PID (NAME) STATE PARENT …`, where the name can have any characters.

@@ -15,6 +15,7 @@
 
 mod application;
 mod arguments;
+mod blind_spots;
 mod cause;
 mod child;
 mod cluster;

@@ -12,6 +12,7 @@ use tempfile::TempDir;
 
 use crate::child::Child;
 use crate::cluster::highwater;
+use crate::guard::UNSIGNALLED;
 use crate::pace::wall_ms;
 use crate::transcript::Transcript;
 
@@ -19,6 +20,8 @@ use crate::transcript::Transcript;
 pub(crate) struct Process {
     guard: Child,
     reader: JoinHandle<()>,
+    /// Whether SIGKILL has ended a client that SIGTERM had not reached. Known with the [`status`](Self::status).
+    pub(crate) had_unsignalled: bool,
 }
 
 impl Process {
@@ -43,7 +46,11 @@ impl Process {
             }
         })?;
         let guard = Child::spawn(command.stderr(writer), Some(Arc::clone(folder)))?;
-        Ok(Self { guard, reader })
+        Ok(Self {
+            guard,
+            reader,
+            had_unsignalled: false,
+        })
     }
 
     /// Whether the transcript has all of the output.
@@ -58,7 +65,8 @@ impl Process {
         };
         let said = self.guard.stdout.take().map(io::read_to_string);
         let said = said.transpose()?.unwrap_or_default();
-        match said.parse() {
+        self.had_unsignalled = said.ends_with(UNSIGNALLED);
+        match said.trim_end_matches(UNSIGNALLED).parse() {
             Ok(raw) => Ok(Some(ExitStatus::from_raw(raw))),
             // A signal has ended the guard itself.
             Err(_) if said.is_empty() => Ok(Some(of_guard)),

@@ -15,7 +15,7 @@ use crate::story::{self, Line};
 use crate::verdict::{Comparison, Guarantee, Verdict};
 
 /// The exit codes.
-const HELD: u8 = 0;
+pub(crate) const HELD: u8 = 0;
 const BROKEN: u8 = 1;
 pub const NOT_JUDGED: u8 = 2;
 /// The number of the signal is added to this.

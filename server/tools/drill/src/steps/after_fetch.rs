@@ -56,7 +56,7 @@ impl Performer<'_, '_> {
             has_met_work = true;
         }
         if !has_met_work {
-            self.doubt = Some(Doubt::NotReached(
+            self.doubt.get_or_insert(Doubt::NotReached(
                 "the application had fetched no records at the fault",
             ));
         }

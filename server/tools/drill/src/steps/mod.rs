@@ -85,6 +85,8 @@ pub(crate) enum Doubt {
     NotReached(&'static str),
     /// The fault applies to the application, but the drill was too slow for it. Other scenarios do not make up for that.
     Overloaded,
+    /// The command has not passed SIGTERM on, so the application may never have begun its shutdown.
+    Unsignalled,
 }
 
 impl Doubt {
@@ -95,6 +97,11 @@ impl Doubt {
             Self::Overloaded => (
                 Verdict::NotJudged,
                 "the machine was too busy for a kill right after a commit; repeat this scenario with less load",
+            ),
+            Self::Unsignalled => (
+                Verdict::NotJudged,
+                "a child of the command needed SIGKILL, and may never have had SIGTERM; if the command is a script, \
+                 let it start the application with exec",
             ),
         }
     }
@@ -182,6 +189,9 @@ impl Performer<'_, '_> {
                 if !self.run.signal(Signal::TERM, SHORT_WAIT).await? {
                     self.release().await?;
                     self.run.await_shutdown().await?;
+                }
+                if self.run.application.had_unsignalled {
+                    self.doubt = Some(Doubt::Unsignalled);
                 }
                 Ok(())
             }

@@ -283,6 +283,17 @@ fn librdkafka_gets_three_brief_fetches_after_connecting_and_after_looking_up_off
 }
 
 #[test]
+fn the_brief_fetches_end_with_the_first_records() {
+    let mut scene = Scene::new(LIBRDKAFKA);
+    let write = one_record(&scene.topic, 1);
+    scene.producer.call(9, &write).unwrap();
+    let read = fetch_request(&scene.topic, vec![fetch_partition(1, 0)]);
+    assert!(has_records(&scene.consumer.call(12, &read).unwrap()));
+    scene.send_fetch();
+    scene.assert_fetch_waits_for_records();
+}
+
+#[test]
 fn a_test_cluster_answers_early_unless_it_has_kafkas_timing() {
     let begin = |options| {
         let cluster = EmbeddedCluster::start_with_options(1, &[], options).unwrap();

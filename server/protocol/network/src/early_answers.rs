@@ -1,11 +1,11 @@
 //! When a consumer's fetch is answered without records before its `max_wait_ms` has passed.
 //!
 //! Responses leave in order, so a waiting fetch holds up every request behind it. It therefore *gives way* to a request
-//! of another kind. Further fetches do not count, or a client that pipelines them would never wait. A Metadata
-//! request that waits for a failover gives way too.
+//! of another kind. Further fetches do not count, or a client that pipelines them would never wait.
 //!
 //! librdkafka also holds itself up. It begins to fetch when it has the position of its first partition, and adds the
-//! others, which follow within a millisecond, only after the response. So its first fetches wait only briefly.
+//! others, which follow within a millisecond, only after the response. So its first fetches wait only briefly,
+//! until one has returned records. After that, an empty response would report the end of a partition too early.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -62,6 +62,11 @@ impl EarlyAnswers {
     /// Notes that the client has looked up a position, so that its next fetches count as first ones again.
     pub fn on_position_sought(&self) {
         self.first_waits.store(0, Relaxed);
+    }
+
+    /// Notes that a fetch has returned records, so that the next ones wait as long as they ask to.
+    pub fn on_records_returned(&self) {
+        self.first_waits.store(FIRST_WAITS_MS.len() as u8, Relaxed);
     }
 
     /// The short wait of the fetch that is being parked, if it is one of the first.

@@ -40,7 +40,7 @@ pub(super) fn tell_librdkafka(cluster: &Cluster, rng: &mut Rng) {
     dead_leader_is_listed_once(cluster, replicas);
     cluster.node(leader).start();
     cluster.wait_until_whole();
-    lone_request_waits_for_a_successor(cluster, leader, others[0]);
+    request_waits_briefly_for_a_successor(cluster, leader, others[0]);
     cluster.node(leader).start();
 }
 
@@ -105,7 +105,7 @@ fn dead_leader_is_listed_once(cluster: &Cluster, replicas: [i32; 3]) {
 }
 
 /// `follower` is cut off from all other nodes, so it notices the leader's death and never learns of a successor.
-fn lone_request_waits_for_a_successor(cluster: &Cluster, leader: i32, follower: i32) {
+fn request_waits_briefly_for_a_successor(cluster: &Cluster, leader: i32, follower: i32) {
     let orphan = create_topic(cluster, "orphan", topic_on(&[leader, follower]));
     cluster.wait_until_whole();
     // After this write, the follower is fetching.
@@ -128,21 +128,16 @@ fn lone_request_waits_for_a_successor(cluster: &Cluster, leader: i32, follower: 
     };
 
     let requests = async {
-        let lone = connect_as(LIBRDKAFKA, follower).await;
-        let busy = connect_as(LIBRDKAFKA, follower).await;
+        let librdkafka = connect_as(LIBRDKAFKA, follower).await;
         let java = connect_as(JAVA, follower).await;
         cluster.node(leader).kill();
-        sleep(Duration::from_millis(200)).await;
-        let other_request = MetadataRequest::default();
+        sleep(Duration::from_millis(80)).await;
         tokio::join!(
             biased;
-            takes("a lone request", &lone, 900..=900 + ROUND_TRIP_MS),
+            takes("a request in the first 150 ms", &librdkafka, 70..=70 + 2 * ROUND_TRIP_MS),
             takes("Java's request", &java, 0..=ROUND_TRIP_MS),
-            takes("a request ahead of another", &busy, 0..=150 + ROUND_TRIP_MS),
-            ask(&busy, VERSION, &other_request),
         );
-        sleep(Duration::from_millis(1100)).await;
-        takes("a request after 2 s", &lone, 0..=ROUND_TRIP_MS).await;
+        takes("a later request", &librdkafka, 0..=ROUND_TRIP_MS).await;
     };
     cluster.network.with_link_fault(&links, LinkFault::Cut, || {
         on_own_machine(&cluster.network, requests);

@@ -105,14 +105,8 @@ fn answer_after_failover(
     Reply::Parked(Box::pin(async move {
         let is_fenced =
             |image: &ClusterImage| image.broker(hold.leader).is_none_or(|broker| broker.fenced);
-        for (may_give_way, until) in [(false, hold.gives_way_at), (true, hold.until)] {
-            let fenced = part.controller.publisher().wait_for(is_fenced);
-            let fenced = ctx
-                .session
-                .early_answers()
-                .until_in_the_way(may_give_way, fenced);
-            part.stop.until_set(timeout_at(until, fenced)).await;
-        }
+        let fenced = part.controller.publisher().wait_for(is_fenced);
+        part.stop.until_set(timeout_at(hold.until, fenced)).await;
         answer(&ctx, &request, &describe(&part, &ctx, &request))
     }))
 }

@@ -23,7 +23,7 @@ use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use self::rules::{Asker, BUSY_HOLD, REMEMBERED};
+use self::rules::{Asker, REMEMBERED};
 
 /// The version of Metadata that librdkafka sends since it removes brokers.
 const REMOVES_BROKERS_FROM: i16 = 13;
@@ -49,8 +49,6 @@ struct Departure {
 /// A response's wait for the fencing of `leader`.
 pub(crate) struct Hold {
     pub(crate) leader: BrokerId,
-    /// From then on, a request behind the response ends the wait.
-    pub(crate) gives_way_at: Instant,
     pub(crate) until: Instant,
 }
 
@@ -135,7 +133,6 @@ impl Failovers {
             .waits_until(*lost_at, clock::now())?;
         Some(Hold {
             leader: *leader,
-            gives_way_at: until.min(*lost_at + BUSY_HOLD),
             until,
         })
     }

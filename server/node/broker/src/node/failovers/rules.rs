@@ -7,10 +7,9 @@ use tokio::time::Instant;
 
 /// The time from a broker's death to its fencing, if a new controller has to be elected first.
 const FENCING: Duration = Duration::from_secs(2);
-/// The longest wait of one request: most of a tick, and less than the second that a test may give to a listing.
-const MAX_HOLD: Duration = Duration::from_millis(900);
-/// The time after a leader's loss in which requests may wait on a connection that has other work.
-pub(super) const BUSY_HOLD: Duration = Duration::from_millis(150);
+/// The time after a leader's loss in which requests wait: enough for its fencing by a controller that is active, and
+/// far less than the timeout of a health check.
+const HOLD: Duration = Duration::from_millis(150);
 /// A client without a leader asks within this time: librdkafka's tick of a second, and a long round trip.
 const NEXT_TICK: Duration = Duration::from_millis(1800);
 /// A shorter silence after the handshake may come from the client's scheduler.
@@ -30,12 +29,7 @@ impl Asker {
     /// Until when the request waits for the successor of a leader that stopped answering at `lost_at`.
     pub(super) fn waits_until(&self, lost_at: Instant, now: Instant) -> Option<Instant> {
         let is_affected = self.history.ready_at <= lost_at || self.has_reconnected(lost_at);
-        let limit = if self.history.has_arrived {
-            BUSY_HOLD
-        } else {
-            FENCING
-        };
-        let until = (lost_at + limit).min(now + MAX_HOLD);
+        let until = lost_at + HOLD;
         (is_affected && until > now).then_some(until)
     }
 
@@ -138,11 +132,7 @@ mod tests {
     #[test]
     fn a_leader_that_is_not_replaced_delays_requests_only_at_first() {
         let waits = |asker: Asker, ms| asker.waits_until(at(FAILED), at(FAILED + ms));
-        let mut asker = consumer(0, 0);
-        assert_eq!(waits(asker, 0), Some(at(FAILED + 900)));
-        assert_eq!(waits(asker, 1900), Some(at(FAILED + 2000)));
-        assert_eq!(waits(asker, 2000), None);
-        asker.history.has_arrived = true;
+        let asker = consumer(0, 0);
         assert_eq!(waits(asker, 10), Some(at(FAILED + 150)));
         assert_eq!(waits(asker, 150), None);
         assert_eq!(waits(consumer(FAILED + 10, 1), 11), None);

@@ -383,6 +383,9 @@ impl Fetch {
             let answered_ms = self.part.replicas.context().now_ms();
             *self.ctx.session.fetches().answered_ms.lock() = Some(answered_ms);
         }
+        if self.may_answer_early && evaluation.bytes() > 0 {
+            self.ctx.session.early_answers().on_records_returned();
+        }
         let now_ms = clock::now_ms();
         if !from_follower && self.is_observed {
             self.move_cursors(context.targets(), &evaluation, Stage::Answered, now_ms);

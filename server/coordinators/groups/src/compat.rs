@@ -186,9 +186,9 @@ fn replayed(
         return Ok(Some(ReplayedRecord::UnservedGroup { group, group_type }));
     }
     Ok(match loaded(partition, header, record)? {
-        Some(LoadedRecord::Plain(Record::Group(record))) => Some(ReplayedRecord::Plain(record)),
+        Some(LoadedRecord::Plain(Record::Group(record), _)) => Some(ReplayedRecord::Plain(record)),
         Some(
-            LoadedRecord::Plain(Record::Share(..) | Record::Streams(..))
+            LoadedRecord::Plain(Record::Share(..) | Record::Streams(..), _)
             | LoadedRecord::UnreadableMembership(_),
         )
         | None => None,

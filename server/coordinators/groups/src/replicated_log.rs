@@ -153,6 +153,6 @@ pub(crate) fn loaded(
                 record,
             }))
         }
-        record => record.map(LoadedRecord::Plain),
+        record => record.map(|record| LoadedRecord::Plain(record, header.max_timestamp)),
     })
 }

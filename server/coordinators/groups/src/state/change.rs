@@ -76,6 +76,7 @@ impl Change<'_> {
     }
 
     pub(super) fn put_part(&mut self, part: Part) {
+        (self.shard).note_epoch(&self.id, &part.record, self.now.wall_ms);
         let replaced = self.group.apply(part.clone());
         // A tombstone has a key, but the state keeps nothing of it.
         let bytes = |it: &Part| {
@@ -383,6 +384,7 @@ impl GroupShard {
         if !group.offsets.is_empty() {
             let mut simple = Group::new(group.id.clone(), 0);
             simple.state_timestamp_ms = None;
+            simple.epoch_at_ms = group.epoch_at_ms;
             simple.offsets = std::mem::take(&mut group.offsets);
             self.groups.insert(simple.id.clone(), simple);
         }

@@ -1,12 +1,13 @@
 //! Expiry of unused offsets and groups.
 //!
-//! As in Kafka, the start of an offset's retention period depends on its group:
+//! The start of an offset's retention period depends on its group:
 //!
 //! - In an Empty classic group with a protocol type, retention starts when the group became Empty.
 //! - In a Stable classic group, only offsets of unsubscribed topics expire, counted from their commit.
 //! - While a classic group rebalances, no offset expires.
 //! - In a simple group, which has only offsets, retention starts at the commit.
 //! - In a consumer or Streams group, offsets of topics that it does not consume expire, counted from their commit.
+//!   Once it is empty, retention starts when its last member left. Only that differs from Kafka.
 //!
 //! An Empty group is deleted with its last offset. A pending offset keeps its group alive. It also keeps the committed
 //! offset of its partition, because that offset's tombstone would delete the pending offset too.
@@ -17,13 +18,22 @@ use super::offsets::tombstone;
 use super::pending::partitions_of;
 use super::shard::GroupShard;
 use super::timers::{Now, TimerKey};
-use crate::records::GroupRecord;
+use crate::records::{ConsumerRecord, GroupRecord};
 
 impl GroupShard {
     pub(super) fn schedule_expiry(&mut self, now: Now) {
         let interval_ms = self.config.offsets_retention_check_interval_ms.max(1);
         let deadline_ms = now.monotonic_ms + interval_ms;
         self.timers.schedule(deadline_ms, TimerKey::ExpireOffsets);
+    }
+
+    /// Notes the time of `record` if it is a new epoch. Offsets that the group does not have yet are newer than that.
+    pub(super) fn note_epoch(&mut self, group_id: &str, record: &ConsumerRecord, at_ms: i64) {
+        if let ConsumerRecord::Group(Some(_)) = record
+            && let Some(group) = self.groups.get_mut(group_id)
+        {
+            group.epoch_at_ms = Some(at_ms);
+        }
     }
 
     /// Appends tombstones for all that has expired, and sets the timer again.
@@ -48,6 +58,11 @@ impl GroupShard {
                     || consumer_group.is_some_and(|group| group.is_subscribed_to(topic))
             };
             let retention_ms = self.config.offsets_retention_ms;
+            let is_empty = consumer_group.is_some_and(|group| group.is_empty());
+            let left_ms = group.epoch_at_ms.filter(|_| is_empty);
+            if left_ms.is_some_and(|at_ms| now.wall_ms.saturating_sub(at_ms) < retention_ms) {
+                continue;
+            }
             if group.expired_offsets(now, retention_ms, is_used, &mut records)
                 && group.is_unused()
                 && consumer_group.is_none_or(|group| group.is_empty())

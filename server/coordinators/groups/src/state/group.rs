@@ -94,6 +94,8 @@ pub struct Group {
     pub(super) join_timer: Option<JoinTimer>,
     pub(super) sync_deadline_ms: Option<i64>,
     pub(super) offsets: TopicOffsets,
+    /// When the consumer or Streams group that owns the offsets last got a new epoch, as it does when a member leaves.
+    pub(super) epoch_at_ms: Option<i64>,
 }
 
 impl Group {
@@ -121,6 +123,7 @@ impl Group {
             join_timer: None,
             sync_deadline_ms: None,
             offsets: TopicOffsets::new(),
+            epoch_at_ms: None,
         }
     }
 

@@ -44,8 +44,8 @@ pub enum ReplayedRecord {
 /// A record of any type of group as the loader finds it.
 #[derive(Clone, Debug)]
 pub(crate) enum LoadedRecord {
-    /// A record that takes effect immediately.
-    Plain(Record),
+    /// A record that takes effect immediately, with its timestamp.
+    Plain(Record, i64),
     /// A transaction's record or marker, or any record of a log that knows no share and Streams groups.
     Replayed(ReplayedRecord),
     /// A record of this group's members, epoch or assignments that cannot be read.
@@ -55,11 +55,16 @@ pub(crate) enum LoadedRecord {
 impl GroupShard {
     pub(crate) fn load(&mut self, offset: i64, record: LoadedRecord, now: Now) {
         match record {
-            LoadedRecord::Plain(Record::Group(record)) => self.apply(offset, record, now),
-            LoadedRecord::Plain(Record::Share(group, record)) => {
+            LoadedRecord::Plain(Record::Group(GroupRecord::Consumer { group, record }), at_ms) => {
+                self.note_epoch(&group, &record, at_ms);
+                self.load_part(GroupType::Consumer, &group, record.into());
+            }
+            LoadedRecord::Plain(Record::Group(record), _) => self.apply(offset, record, now),
+            LoadedRecord::Plain(Record::Share(group, record), _) => {
                 self.load_part(GroupType::Share, &group, record.into());
             }
-            LoadedRecord::Plain(Record::Streams(group, record, fields)) => {
+            LoadedRecord::Plain(Record::Streams(group, record, fields), at_ms) => {
+                self.note_epoch(&group, &record, at_ms);
                 self.load_part(GroupType::Streams, &group, Part::streams(record, fields));
             }
             LoadedRecord::Replayed(record) => self.replay(offset, record, now),

@@ -102,7 +102,7 @@ impl RecordLog for ByteLog {
 
     fn read(&self, _: i32, _: i64) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
         let decode = |(key, value): &RawRecord| {
-            LoadedRecord::Plain(Record::decode(key, value.as_deref()).unwrap().unwrap())
+            LoadedRecord::Plain(Record::decode(key, value.as_deref()).unwrap().unwrap(), 0)
         };
         Ok(LoadedChunk {
             records: (0..).zip(self.records.lock().iter().map(decode)).collect(),

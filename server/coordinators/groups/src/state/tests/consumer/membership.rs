@@ -193,7 +193,13 @@ fn offsets_expire_once_their_topic_is_not_consumed_and_the_group_with_them() {
     h.advance(h.config.offsets_retention_ms + 600_000);
     assert_eq!(h.group("g").offsets().len(), 1);
     h.told(beat("a", -1)).unwrap();
-    h.advance(600_000);
+    h.advance(h.config.offsets_retention_ms - 1);
+    assert_eq!(
+        h.group("g").offsets().len(),
+        1,
+        "it has not been empty for long"
+    );
+    h.advance(600_001);
     assert_eq!(h.shard.list().count(), 0);
     assert_eq!(h.replayed().list().count(), 0);
 }

@@ -319,7 +319,11 @@ impl App {
         let mut shard = shard.with_streams_common(self.common.clone());
         for (offset, (key, value)) in (0..).zip(&self.log) {
             let record = Record::decode(key, value.as_deref()).unwrap().unwrap();
-            shard.load(offset, LoadedRecord::Plain(record), self.now);
+            shard.load(
+                offset,
+                LoadedRecord::Plain(record, self.now.wall_ms),
+                self.now,
+            );
         }
         shard
     }

@@ -123,8 +123,10 @@ fn offsets_of_sources_stay_while_the_group_has_members() {
 
     app.send(beat("a", -1)).unwrap();
     assert_eq!(delete(&mut app), Ok(()));
+    app.reload();
+    app.advance(config.offsets_retention_ms - 1);
     assert_eq!(app.topics_with_offsets(), ["in"]);
-    app.advance(check_ms);
+    app.advance(check_ms + 1);
     assert_eq!(app.shard.list().count(), 0);
     app.compact();
     assert_eq!(app.log, []);

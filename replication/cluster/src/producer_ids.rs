@@ -12,6 +12,8 @@ use super::rebuilds;
 use super::records::{MetadataRecord, ProducerIdsRecord};
 
 pub const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
+/// A new cluster begins with one of so many blocks. That leaves a billion ids for clients that keep them in 32 bits.
+const FIRST_BLOCKS: u32 = (1 << 30) / PRODUCER_ID_BLOCK_SIZE as u32;
 
 /// Decides an AllocateProducerIds request: returns the record that reserves the next block of
 /// producer ids for a broker, and that block.
@@ -23,8 +25,9 @@ pub fn allocate_producer_ids(
     allocate_producer_ids_with(image, broker_id, broker_epoch, || 0)
 }
 
-/// As [`allocate_producer_ids`]. The first block after a [rebuild](rebuilds) skips a `random` number of blocks: the same
-/// backup may have been restored before, and producers may still use the ids that were given out then.
+/// As [`allocate_producer_ids`], but the first block of a cluster, and the first after a [rebuild](rebuilds), skips a
+/// `random` number of blocks. Producers may still use ids from an earlier cluster at the same address, or from an earlier
+/// restore of the same backup.
 #[doc(hidden)]
 pub fn allocate_producer_ids_with(
     image: &ClusterImage,
@@ -34,7 +37,13 @@ pub fn allocate_producer_ids_with(
 ) -> Result<(Vec<MetadataRecord>, Range<i64>), ClusterError> {
     check_broker_epoch(image, broker_id, broker_epoch)?;
     let mut records = Vec::from_iter(rebuilds::first_producer_ids_record(image));
-    let blocks = if records.is_empty() { 0 } else { random() };
+    let blocks = if !records.is_empty() {
+        random()
+    } else if image.next_producer_id() == 0 {
+        random() % FIRST_BLOCKS
+    } else {
+        0
+    };
     let skipped = i64::from(blocks) * PRODUCER_ID_BLOCK_SIZE;
     let first = image.next_producer_id().saturating_add(skipped);
     let Some(next_producer_id) = first.checked_add(PRODUCER_ID_BLOCK_SIZE) else {

@@ -200,10 +200,19 @@ fn a_name_deleted_and_made_again_in_one_step_is_both_in_the_delta() {
 }
 
 #[test]
-fn only_the_first_block_of_producer_ids_after_a_rebuild_is_random() {
+fn only_the_first_block_of_producer_ids_of_a_cluster_or_a_rebuild_is_random() {
     let mut image = cluster_of(&[1]);
     let epoch = image.broker(BrokerId(1)).expect("registered").epoch;
-    for (is_rebuilt, start) in [(false, 0), (true, 8000), (false, 9000), (true, 17_000)] {
+    for random in [u32::MAX, 1_073_740, 1_073_741] {
+        let allocated = allocate_producer_ids_with(&image, BrokerId(1), epoch, || random);
+        assert!(allocated.expect("a block").1.end <= 1 << 30);
+    }
+    for (is_rebuilt, start) in [
+        (false, 7000),
+        (true, 15_000),
+        (false, 16_000),
+        (true, 24_000),
+    ] {
         if is_rebuilt {
             image = apply(&image, &[crate::rebuilds::next_record(&image)]);
         }

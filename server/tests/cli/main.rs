@@ -4,6 +4,7 @@
 mod addresses;
 mod arguments;
 mod client_properties;
+mod cluster_id;
 mod console;
 mod consumer_groups;
 mod directories;

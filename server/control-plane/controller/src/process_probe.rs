@@ -32,6 +32,11 @@ pub async fn processes_gone(
     join_all(probes).await.into_iter().flatten().collect()
 }
 
+/// Whether something accepts connections at this address.
+pub async fn is_listening(host: &str, port: u16) -> bool {
+    probe(host, port).await == Probe::Accepted
+}
+
 /// What connecting to a listener shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Probe {

@@ -101,7 +101,7 @@ impl Node {
         let registry = BoundRegistry::bind(&config, for_registry)?;
         let listeners = owner.on_bound(listeners)?;
 
-        let dirs = log_dirs::open(current.log_manager(), current.node_id, owner.cluster_id())?;
+        let dirs = log_dirs::open_for_node(&current, owner.cluster_id()).await?;
         if current.quorum.is_quorum_of_one() {
             dirs.refuse_lost_metadata()?;
         }
@@ -123,12 +123,17 @@ impl Node {
             Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(None),
             started => started?,
         };
-        let registry = registry.map(|bound| bound.start(running.broker(), pages.node_console()));
-        let registry = match registry.transpose() {
+        let go_on = || {
+            log_dirs::keep_cluster_id(&current)?;
+            let registry =
+                registry.map(|bound| bound.start(running.broker(), pages.node_console()));
+            anyhow::Ok(registry.transpose()?)
+        };
+        let registry = match go_on() {
             Ok(registry) => registry,
             Err(error) => {
                 running.stop().await?;
-                return Err(error.into());
+                return Err(error);
             }
         };
         running.until_listening().await;

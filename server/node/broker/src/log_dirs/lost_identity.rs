@@ -130,7 +130,7 @@ fn cluster_id_to_use(dirs: &[PathBuf]) -> (String, &'static str) {
 }
 
 /// Whether a node has kept its files in `dir`.
-fn holds_data(dir: &Path) -> bool {
+pub(super) fn holds_data(dir: &Path) -> bool {
     dir.join("recovery-point-offset-checkpoint").exists()
         || find_metadata_folder(&[dir.to_owned()]).is_some()
         || holds_partitions(dir)

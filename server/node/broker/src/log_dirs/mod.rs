@@ -4,6 +4,7 @@
 //! `meta.properties` is what Apache Kafka's `kafka-storage format` writes.
 
 mod apache_kafka;
+mod invented_id;
 mod lost_identity;
 mod separate;
 
@@ -17,6 +18,8 @@ use highwater_storage::log_manager::{check_link, is_same_dir};
 use highwater_storage::{
     LogManager, LogManagerSettings, MetaProperties, StorageError, TopicId, UnusableLogDir,
 };
+#[doc(hidden)]
+pub use invented_id::{keep_cluster_id, open_for_node};
 #[doc(hidden)]
 pub use lost_identity::{find_without_identity, restore_identity};
 pub use separate::read_log_directory_ids;

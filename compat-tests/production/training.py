@@ -175,7 +175,6 @@ def train(binary: Path, java: Java, folder: Path, count: int, protocol: str) -> 
     settings: dict[str, object] = {
         "create.topics": ",".join(f"{name}:6:{count}{rest}" for name, rest in TOPICS.items()),
         "min.insync.replicas": min(count, 2),
-        "group.initial.rebalance.delay.ms": 0,
         "log.cleaner.backoff.ms": 1000,
     }
     secure: dict[str, object] = {"security.protocol": protocol}

@@ -44,7 +44,7 @@ impl Default for BrokerOptions {
 }
 
 impl BrokerOptions {
-    /// A single node with default settings and no rebalance delay.
+    /// A single node with default settings. Apache Kafka gets Highwater's initial rebalance delay.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -129,8 +129,8 @@ impl Broker {
         set("listeners", format!("PLAINTEXT://127.0.0.1:{port}"));
         set("log.dirs", log_dir.display().to_string());
         set("offsets.topic.replication.factor", "1".into());
-        set("group.initial.rebalance.delay.ms", "0".into());
         if kind == BrokerKind::ApacheKafka {
+            set("group.initial.rebalance.delay.ms", "150".into());
             set("process.roles", "broker,controller".into());
             set("controller.listener.names", "CONTROLLER".into());
             set("transaction.state.log.replication.factor", "1".into());

@@ -108,7 +108,6 @@ def member(bootstrap, topic, group, session_ms):
         heartbeat_interval_ms=500,
     )
     consumer.subscribe([topic], listener=Listener(consumer))
-    consumer.topics()  # Fetches metadata before the first join; see FINDINGS.md.
     while not select.select([sys.stdin], [], [], 0)[0]:
         for records in consumer.poll(1000).values():  # Short polls repeat joins; see FINDINGS.md.
             for record in records:

@@ -100,7 +100,8 @@ impl ClusterOptions {
             ("share.coordinator.state.topic.replication.factor", "3"),
             ("share.coordinator.state.topic.num.partitions", "3"),
             ("share.coordinator.state.topic.min.isr", "2"),
-            ("group.initial.rebalance.delay.ms", "0"),
+            // Highwater's default, for Apache Kafka too.
+            ("group.initial.rebalance.delay.ms", "150"),
             // Three JVMs that start on two busy cores take their time.
             ("initial.broker.registration.timeout.ms", "240000"),
             // Apache Kafka takes this memory at its start, and the heap is small.

@@ -34,12 +34,6 @@ const KNOWN_DIFFERENCES: &[(ApiKey, &str, &str, &str)] = &[
         "ours says so in words",
     ),
     (
-        ApiKey::DescribeConfigs,
-        "broker, some",
-        "value: Some(\"3000\")",
-        "a single node's default of group.initial.rebalance.delay.ms is 0 in ours",
-    ),
-    (
         ApiKey::DescribeQuorum,
         "*",
         "*",
@@ -205,6 +199,7 @@ fn both_brokers_answer_the_same_field_by_field() {
         .set("group.consumer.heartbeat.interval.ms", 5000)
         .set("group.share.heartbeat.interval.ms", 5000)
         .set("group.streams.heartbeat.interval.ms", 5000)
+        .set("group.initial.rebalance.delay.ms", 0)
         .set("group.streams.initial.rebalance.delay.ms", 0)
         .set("share.coordinator.state.topic.num.partitions", 1)
         .set("transaction.state.log.num.partitions", 2);

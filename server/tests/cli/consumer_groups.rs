@@ -127,7 +127,7 @@ fn console_and_metrics_show_groups_of_both_types() {
 
 #[test]
 fn the_console_consumer_gives_each_partition_its_turn() {
-    let broker = Node::start(&[("group.initial.rebalance.delay.ms", "0")]);
+    let broker = Node::start(&[]);
     let server = broker.bootstrap_servers();
     topic_with_a_record(&server, "busy");
     produce(&server, "busy");

@@ -34,7 +34,7 @@ impl Nodes {
         for id in ids {
             let text = format!(
                 "{}\nlog.dirs={id}\ndefault.replication.factor={count}\n\
-                 group.initial.rebalance.delay.ms=0\noffsets.topic.num.partitions=5\nhttp.listeners={}\n{settings}",
+                 offsets.topic.num.partitions=5\nhttp.listeners={}\n{settings}",
                 layout.properties(id),
                 http[id]
             );

@@ -20,7 +20,7 @@ fn the_defaults_are_those_of_a_single_node_on_loopback() {
     );
     assert_eq!(config.log_dirs, [PathBuf::from("./highwater-data")]);
     assert_eq!(config.offsets_topic_replication_factor, 1);
-    assert_eq!(config.group_initial_rebalance_delay_ms, 0);
+    assert_eq!(config.group_initial_rebalance_delay_ms, 150);
     assert_eq!(config.http_listeners, []);
 }
 

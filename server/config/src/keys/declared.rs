@@ -245,7 +245,7 @@ settings! {
     active {
         "group.min.session.timeout.ms" as group_min_session_timeout_ms: Int = "6000" => "Minimum session timeout a member may ask for.";
         "group.max.session.timeout.ms" as group_max_session_timeout_ms: Int = "1800000" => "Maximum session timeout a member may ask for.";
-        "group.initial.rebalance.delay.ms" as group_initial_rebalance_delay_ms: Int = "0", in_kafka(Some("3000")) => "How long the first rebalance of a new group waits for more members.";
+        "group.initial.rebalance.delay.ms" as group_initial_rebalance_delay_ms: Int = "150", in_kafka(Some("3000")) => "How long the first rebalance of a new group waits for more members.";
         "group.max.size" as group_max_size: Int = "2147483647", at_least(1) => "Maximum number of members of a classic group.";
         "group.coordinator.rebalance.protocols": List = "classic,consumer,streams", list_of(&["consumer", "classic", "share", "streams"]) => "Group protocols that are enabled. `classic` must be among them; `share` has no effect: share groups are enabled by the feature `share.version`.";
         "group.consumer.session.timeout.ms": Int = "45000", at_least(1) => "Session timeout of a member with `group.protocol=consumer`.";

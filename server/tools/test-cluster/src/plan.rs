@@ -25,14 +25,13 @@ const KAFKA_TIMING_VARIABLE: &str = "HIGHWATER_KAFKA_TIMING";
 const HEARTBEAT_INTERVAL: &str = "broker.heartbeat.interval.ms";
 
 /// The test cluster's default settings. docs/test-cluster.md lists the ones that differ from a broker's defaults.
-const DEFAULTS: [(&str, &str); 8] = [
+const DEFAULTS: [(&str, &str); 7] = [
     (
         "listener.security.protocol.map",
         "CLIENTS:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
     ),
     ("offsets.topic.num.partitions", "1"),
     ("transaction.state.log.num.partitions", "1"),
-    ("group.initial.rebalance.delay.ms", "0"),
     // A leader stays where a test has put it.
     ("auto.leader.rebalance.enable", "false"),
     (HEARTBEAT_INTERVAL, "400"),

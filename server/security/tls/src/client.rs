@@ -112,7 +112,7 @@ impl ClientTls {
         let mut warnings = self.offer.warnings.clone();
         if let Some(identities) = &self.identities {
             let identity = identities.preferred(Role::Client);
-            warnings.extend(identity.validity_warning(clock::now_ms()));
+            warnings.extend(identity.validity_warning(Some(&self.trust), clock::now_ms()));
             warnings.extend(
                 identity
                     .fault_warning(Role::Client)

@@ -17,7 +17,7 @@ use crate::name::{self, Name};
 use crate::options::{Settings, value};
 use crate::signature::{KeyKind, signing_key};
 use crate::stores::{self, Files, KEY_STORE, KeyEntry, StoreError, StoredKey};
-use crate::trust::{self, Fault, Role};
+use crate::trust::{self, Fault, Role, Trust};
 
 const KEY_PASSWORD: &str = "ssl.key.password";
 const WARNING_DAYS: i64 = 30;
@@ -211,14 +211,25 @@ impl Identity {
         Some(format!("peers may refuse this key store: {text}"))
     }
 
-    /// The certificate that ends first.
-    pub(crate) fn first_to_expire(&self) -> &Certificate {
-        let first = self.judged().min_by_key(|it| it.not_after_ms);
+    /// The certificate that ends first, up to the authority. Of those above the judged ones, which peers have
+    /// themselves, the latest renewal in the key store or in `trust` counts.
+    pub(crate) fn first_to_expire<'a>(&'a self, trust: Option<&'a Trust>) -> &'a Certificate {
+        let known = (self.chain.iter()).chain(trust.into_iter().flat_map(Trust::certificates));
+        let mut path = Vec::from_iter(self.judged());
+        while let Some(top) = path.last().filter(|top| !top.is_self_issued())
+            && let Some(issuer) = (known.clone())
+                .filter(|issuer| issuer.subject == top.issuer && top.is_signed_by(issuer))
+                .max_by_key(|issuer| issuer.not_after_ms)
+            && path.iter().all(|below| below.der != issuer.der)
+        {
+            path.push(issuer);
+        }
+        let first = path.into_iter().min_by_key(|each| each.not_after_ms);
         first.unwrap_or(self.certificate())
     }
 
-    pub(crate) fn validity_warning(&self, now_ms: i64) -> Option<String> {
-        let certificate = self.first_to_expire();
+    pub(crate) fn validity_warning(&self, trust: Option<&Trust>, now_ms: i64) -> Option<String> {
+        let certificate = self.first_to_expire(trust);
         let (what, when) = if certificate.not_after_ms < now_ms {
             ("expired on", certificate.not_after_ms)
         } else if certificate.not_after_ms < now_ms + WARNING_DAYS * DAY_MS {

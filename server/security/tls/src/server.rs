@@ -144,10 +144,18 @@ impl ServerTls {
         self.files.changed()
     }
 
-    /// When the certificate, or an intermediate one before it, expires, in milliseconds since 1970.
+    /// When the first certificate of the chain expires, up to its authority, in milliseconds since 1970.
     pub fn expires_at_ms(&self) -> i64 {
-        let ends = self.in_use().map(|it| it.first_to_expire().not_after_ms);
-        ends[0].min(ends[1])
+        self.first_to_expire().1
+    }
+
+    /// The subject of that certificate, and its end.
+    #[doc(hidden)]
+    pub fn first_to_expire(&self) -> (String, i64) {
+        let [one, other] =
+            (self.in_use()).map(|identity| identity.first_to_expire(self.trust.as_deref()));
+        let first = std::cmp::min_by_key(one, other, |certificate| certificate.not_after_ms);
+        (first.label(), first.not_after_ms)
     }
 
     /// What an operator should know as of now: a certificate without alternative names, within 30 days of its end or
@@ -155,7 +163,9 @@ impl ServerTls {
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = self.offer.warnings.clone();
         let in_use = self.in_use().into_iter();
-        warnings.extend(in_use.filter_map(|it| it.validity_warning(clock::now_ms())));
+        warnings.extend(
+            in_use.filter_map(|it| it.validity_warning(self.trust.as_deref(), clock::now_ms())),
+        );
         warnings.dedup();
         warnings.extend(self.identity().host_name_warning());
         warnings.extend(self.identity().fault_warning(Role::Server));

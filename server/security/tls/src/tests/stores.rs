@@ -285,6 +285,28 @@ fn what_an_authority_makes_is_read_again() {
 }
 
 #[test]
+fn an_authority_that_ends_first_is_named() {
+    let now_ms = clock::now_ms();
+    let days = |count: i64| now_ms - 1000..now_ms + count * 86_400_000;
+    let (authority, folder) = (
+        Authority::new("ca", days(3)).unwrap(),
+        tempfile::tempdir().unwrap(),
+    );
+    let issued = authority.issue("broker", &["kafka"], days(365)).unwrap();
+    let trust = folder.path().join("trust");
+    std::fs::write(&trust, authority.trust_store()).unwrap();
+    let mut settings = settings(&format!("truststore.location={}", trust.display()));
+    settings.insert("ssl.keystore.key".into(), issued.key_pem());
+    settings.insert(
+        "ssl.keystore.certificate.chain".into(),
+        issued.certificate_pem(),
+    );
+    let server = ServerTls::new(&settings).unwrap();
+    assert!(server.expires_at_ms() <= days(3).end);
+    assert!(matches!(&server.warnings()[..], [only] if only.contains("CN=ca expires on")));
+}
+
+#[test]
 fn a_successor_keeps_subject_and_names_unless_allowed() {
     let authority = Authority::new("ca", 0..1000).unwrap();
     let made = |name, hosts: &[&str], more| {

@@ -67,6 +67,10 @@ impl Trust {
         }
     }
 
+    pub(crate) fn certificates(&self) -> &[Certificate] {
+        &self.certificates
+    }
+
     pub(crate) fn public(certificates: Vec<Certificate>) -> Self {
         Self {
             certificates,

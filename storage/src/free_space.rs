@@ -112,6 +112,11 @@ impl FreeSpace {
         self.on_measured(self.measured);
     }
 
+    /// The total and the free bytes at the last measurement.
+    pub(crate) fn measured(&self) -> Option<(u64, u64)> {
+        self.measured
+    }
+
     /// The number of logs counts from the next measurement on.
     pub(crate) fn set_logs(&mut self, logs: usize) {
         self.logs = logs;

@@ -15,10 +15,12 @@ from ._types import (
     Group,
     GroupOffset,
     Member,
+    PartitionReplicas,
     PartitionState,
     Peer,
     Position,
     Record,
+    ReplicaStatus,
     Request,
     RequestFault,
     RequestPartition,
@@ -39,7 +41,9 @@ _Result = TypeVar(
     Group,
     GroupOffset,
     Member,
+    PartitionReplicas,
     PartitionState,
+    ReplicaStatus,
     Request,
     RequestFault,
     RequestPartition,
@@ -50,6 +54,7 @@ _NESTED: dict[tuple[type, str], Any] = {
     (Group, "members"): Member,
     (Group, "offsets"): GroupOffset,
     (Member, "partitions"): AssignedPartition,
+    (PartitionReplicas, "replicas"): ReplicaStatus,
     (Request, "partitions"): RequestPartition,
 }
 
@@ -466,6 +471,10 @@ class Calls(ABC):
             request_faults=_parse(RequestFault, answer["request_faults"]),
             held_requests=answer.get("held_requests", 0),
         )
+
+    def replicas(self, topic: str | None = None) -> list[PartitionReplicas]:
+        """Where each replica of `topic`, or of all topics, is and why it is behind, as in `highwater replicas`."""
+        return _parse(PartitionReplicas, self._post("replicas", topic=topic)["partitions"])
 
     def requests(self) -> list[Request]:
         """The last 10,000 requests of clients, oldest first."""

@@ -111,6 +111,33 @@ class PartitionState:
 
 
 @dataclass(frozen=True)
+class ReplicaStatus:
+    """Where a replica is. `role` is such as "in_sync", `reason` such as "broker_down"; `state` has both in words."""
+
+    broker: int
+    role: str
+    log_end_offset: int | None
+    behind: int | None
+    out_of_sync_ms: int | None
+    reason: str | None
+    state: str
+
+
+@dataclass(frozen=True)
+class PartitionReplicas:
+    """A partition as the brokers of its replicas know it."""
+
+    topic: str
+    partition: int
+    leader: int | None
+    leader_epoch: int
+    high_watermark: int | None
+    min_insync_replicas: int | None
+    is_healthy: bool
+    replicas: list[ReplicaStatus]
+
+
+@dataclass(frozen=True)
 class RequestFault:
     """A fault that will affect `remaining` more requests."""
 

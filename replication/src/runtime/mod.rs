@@ -41,6 +41,8 @@ use std::pin::Pin;
 
 pub mod alter_partition;
 pub mod commit_wait;
+#[doc(hidden)]
+pub mod condition;
 pub mod context;
 mod deletion_queue;
 mod disk_space;

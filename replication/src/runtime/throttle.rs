@@ -26,6 +26,11 @@ impl Throttle {
         self.0.lock().0 = config;
     }
 
+    /// The limit in bytes a second, if there is one.
+    pub(crate) fn rate(&self) -> Option<i64> {
+        Some(self.0.lock().0.rate_bytes_per_second).filter(|rate| *rate < i64::MAX)
+    }
+
     /// Counts replicated `bytes` of throttled partitions against the limit.
     pub fn record(&self, bytes: u64, now_ms: i64) {
         let (config, quota, _) = &mut *self.0.lock();

@@ -308,6 +308,12 @@ impl Log {
         self.location().log_dir.path().to_owned()
     }
 
+    /// Whether the watchdog has found a disk operation in the log directory that has lasted too long.
+    #[doc(hidden)]
+    pub fn is_disk_hung(&self) -> bool {
+        self.location.load().log_dir.calls.hangs()
+    }
+
     /// Tells the watchdog of the log directory that a disk operation begins, so that it notices a disk that hangs. The
     /// operation ends when the result is dropped.
     #[doc(hidden)]

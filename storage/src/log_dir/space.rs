@@ -144,6 +144,10 @@ impl LogDir {
         self.space.state.lock().room()
     }
 
+    pub(crate) fn measured_space(&self) -> Option<(u64, u64)> {
+        self.space.state.lock().measured()
+    }
+
     /// The free bytes above the mark of `appender`, by the last measurement; `u64::MAX` if there is no floor.
     pub(crate) fn left_for(&self, appender: Appender) -> u64 {
         self.space.state.lock().left_for(appender)

@@ -28,6 +28,15 @@ impl LogManager {
         }
     }
 
+    /// Each of `log.dirs` with the total and the usable bytes that were last measured. Does not touch the disk.
+    #[doc(hidden)]
+    pub fn spaces(&self) -> impl Iterator<Item = (&Path, u64, u64)> {
+        self.data_dirs().iter().filter_map(|log_dir| {
+            let (total_bytes, usable_bytes) = log_dir.measured_space()?;
+            Some((log_dir.path(), total_bytes, usable_bytes))
+        })
+    }
+
     /// Each of `log.dirs` with its room. Does not touch the disk.
     #[doc(hidden)]
     pub fn rooms(&self) -> impl Iterator<Item = (&Path, Room)> {

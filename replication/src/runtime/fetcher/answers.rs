@@ -9,6 +9,7 @@ use highwater_storage::StorageError;
 use super::answered::{Answered, SlowStep, append};
 use super::session::FetchSession;
 use super::task::Fetcher;
+use crate::runtime::condition::Obstacle;
 use crate::runtime::disk_space::is_short_of_space;
 use crate::runtime::leader_endpoint::{FetchedPartition, FetchedRecords, FetchedRemovals};
 use crate::runtime::partition::{FollowError, FollowerAppend};
@@ -211,11 +212,19 @@ impl Fetcher {
                 );
                 self.go_on_at_log_end(answered);
                 self.back_off(answered);
+                let obstacle = Obstacle::FetchFails(FollowError::Corrupt(reason).to_string());
+                self.followed.on_setback(&answered.followed, obstacle);
             }
             FollowError::Storage(error) if error.is_shortage() => {
                 let log = answered.followed.partition.followed_log();
                 let was_blocked = answered.followed.is_blocked.swap(true, Ordering::Relaxed);
                 self.update(answered, |state| state.on_log_changed(&log));
+                let obstacle = if error.is_storage_full() {
+                    Obstacle::NoSpace(answered.followed.partition.log().log_dir())
+                } else {
+                    Obstacle::AppendFails(error.to_string())
+                };
+                self.followed.on_setback(&answered.followed, obstacle);
                 if was_blocked {
                     self.back_off(answered);
                 } else {
@@ -261,6 +270,8 @@ impl Fetcher {
         self.update(answered, |state| state.on_back_off(until_ms));
         let topic_partition = answered.followed.partition.topic_partition();
         let (leader, leader_epoch) = (self.leader, answered.sent.leader_epoch);
+        let obstacle = Obstacle::FetchFails(format!("broker {leader} answers with {error}"));
+        self.followed.on_setback(&answered.followed, obstacle);
         // The endpoint logs a missing authorization itself, once for all partitions.
         if matches!(error, LeaderError::Other(code) if code != TOPIC_AUTHORIZATION_FAILED) {
             tracing::warn!(

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::session::{Change, Key, Wanted};
+use crate::runtime::condition::Obstacle;
 use crate::runtime::leader_endpoint::{FetchPartition, TopicIdPartition};
 use crate::runtime::partition::Partition;
 use crate::state::follower::FollowerState;
@@ -81,6 +82,8 @@ struct Inner {
     /// Whether a slow step, the flush after one, or the storing of a log start has ended since the last fetch.
     has_returned: bool,
     has_ended: bool,
+    /// Why the last fetch has failed as a whole.
+    failure: Option<String>,
 }
 
 #[derive(Debug)]
@@ -95,6 +98,8 @@ struct Entry {
     rank: u64,
     /// The log start offset when the last fetch was built.
     log_start_offset: i64,
+    /// The last error, with the fetch offset at which it came. It is over once that offset has moved.
+    setback: Option<Box<(Obstacle, i64)>>,
 }
 
 impl FollowedPartitions {
@@ -295,6 +300,37 @@ impl FollowedPartitions {
         inner.limits.is_throttle_exceeded && !inner.throttled.is_empty()
     }
 
+    /// Notes why a fetch has failed as a whole, or that one has been answered again.
+    pub(super) fn set_failure(&self, failure: Option<String>) {
+        self.inner.lock().failure = failure;
+    }
+
+    /// Notes an error of one partition at its present fetch position.
+    pub(super) fn on_setback(&self, followed: &Followed, obstacle: Obstacle) {
+        if let Some(entry) = self.inner.lock().entry(followed) {
+            let offset = entry
+                .state
+                .as_ref()
+                .map(|state| state.position().fetch_offset);
+            entry.setback = offset.map(|offset| Box::new((obstacle, offset)));
+        }
+    }
+
+    /// See [`ReplicaFetcherManager::obstacle`](super::ReplicaFetcherManager::obstacle).
+    pub(super) fn obstacle(&self, key: &Key, is_in_sync: bool) -> Option<Obstacle> {
+        let inner = self.inner.lock();
+        let entry = inner.entries.get(key)?;
+        let setback = || {
+            let (state, (obstacle, offset)) = (entry.state.as_ref()?, entry.setback.as_deref()?);
+            // Each change of leader brings refusals, and an idle partition's offset does not move after them.
+            let lasts = !is_in_sync
+                || state.is_failed()
+                || entry.followed.is_blocked.load(Ordering::Relaxed);
+            (lasts && state.position().fetch_offset == *offset).then(|| obstacle.clone())
+        };
+        (inner.failure.clone().map(Obstacle::FetchFails)).or_else(setback)
+    }
+
     /// Calls `look` with the follower state of each partition that has been started.
     pub(super) fn for_each_state(&self, look: impl FnMut(&FollowerState)) {
         let inner = self.inner.lock();
@@ -326,6 +362,7 @@ impl Inner {
             is_joining: true,
             rank: self.last_rank,
             log_start_offset: 0,
+            setback: None,
         };
         self.remove(&key);
         self.entries.insert(key, entry);

@@ -49,6 +49,7 @@ use self::followed::{FollowedPartitions, key_of};
 use self::session::Key;
 use self::task::Fetcher;
 pub use self::task::StorageErrorHandler;
+use super::condition::Obstacle;
 use super::context::ReplicaContext;
 use super::leader_endpoint::LeaderEndpointFactory;
 use super::partition::Partition;
@@ -160,6 +161,21 @@ impl ReplicaFetcherManager {
             });
         }
         summary
+    }
+
+    /// What keeps a partition from being copied, if anything does.
+    pub(super) fn obstacle(
+        &self,
+        topic_id: TopicId,
+        partition: i32,
+        is_in_sync: bool,
+    ) -> Option<Obstacle> {
+        let key = (topic_id, partition);
+        let followed = {
+            let fetchers = self.fetchers.lock();
+            Arc::clone(fetchers.running.get(fetchers.placed.get(&key)?)?)
+        };
+        followed.obstacle(&key, is_in_sync)
     }
 
     /// Starts the task of fetcher `id` for the partitions in `followed`.

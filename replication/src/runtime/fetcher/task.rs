@@ -1,6 +1,7 @@
 //! The loop of one fetcher: fetch, carry out the answer, fetch again.
 
 use std::future::pending;
+use std::mem::take;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use super::followed::{Followed, FollowedPartitions, Limits, THROTTLE_CHECK_MS};
 use super::session::FetchSession;
 use crate::log_at;
 use crate::runtime::BoxFuture;
+use crate::runtime::condition::Obstacle;
 use crate::runtime::context::ReplicaContext;
 use crate::runtime::leader_endpoint::{
     FetchRequest, FetchResponse, FetchedRemovals, LeaderEndpoint, LeaderEndpointError,
@@ -63,6 +65,7 @@ impl Fetcher {
     ) {
         tracing::debug!(%leader, "replica fetcher started");
         followed.begin_anew(context.now_ms());
+        followed.set_failure(None);
         let (beside, mut begun) = mpsc::unbounded_channel();
         let fetcher = Arc::new(Self {
             leader,
@@ -108,7 +111,9 @@ impl Fetcher {
             let sent_ms = self.context.now_ms();
             match self.fetch(request).await {
                 Ok((response, removals)) => {
-                    failures = Failures::default();
+                    if take(&mut failures).count > 0 {
+                        self.followed.set_failure(None);
+                    }
                     session.on_response(response.session_id);
                     self.on_answers(&session, response.partitions, &removals)
                         .await;
@@ -250,6 +255,7 @@ impl Fetcher {
             }
             error => {
                 session.on_no_response();
+                self.followed.set_failure(Some(error.to_string()));
                 let level = failures.outage.on_failure(clock::now());
                 log_at!(
                     level, leader = %self.leader, %error, failures = failures.count,
@@ -288,6 +294,7 @@ impl Fetcher {
     /// pass. A storage error also takes the replica offline.
     pub(super) fn fail(&self, followed: &Followed, error: FollowError) {
         let topic_partition = followed.partition.topic_partition();
+        (self.followed).on_setback(followed, Obstacle::AppendFails(error.to_string()));
         match error {
             FollowError::Storage(error) => {
                 tracing::error!(%topic_partition, %error, "the local log of a follower replica failed");

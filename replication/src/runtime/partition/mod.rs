@@ -19,6 +19,7 @@
 
 mod append;
 mod checks;
+mod condition;
 mod flush;
 mod follow;
 mod follower_reads;

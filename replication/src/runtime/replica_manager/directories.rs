@@ -31,6 +31,9 @@ use crate::cluster::topic_name::is_internal;
 use crate::runtime::partition::Partition;
 use crate::state::missing_log::{Cause, Role, Verdict, decide};
 
+/// Ends the cause in the message of a missing log.
+pub(super) const BEFORE_ADVICE: &str = ", and no other replica has all records for certain.";
+
 impl ReplicaManager {
     /// Sets the ids of the log directories, by their paths. Only the first call has an effect.
     pub fn set_directory_ids(&self, ids: BTreeMap<PathBuf, Uuid>) {
@@ -167,7 +170,7 @@ impl ReplicaManager {
                     ""
                 };
                 return Err(offline(&format!(
-                    "{reason}, and no other replica has all records for certain. Restore the log and restart the \
+                    "{reason}{BEFORE_ADVICE} Restore the log and restart the \
                      broker, or continue without it by an unclean election: highwater leader-election \
                      --bootstrap-server HOST:PORT --election-type unclean --topic {topic} --partition {partition}\
                      {consequence}"

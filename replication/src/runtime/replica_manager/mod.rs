@@ -49,8 +49,9 @@ use uuid::Uuid;
 
 use self::backlog::{Backlog, TURN};
 use self::failure_reports::FailedLogs;
-use self::hosted::Hosted;
+use self::hosted::{Hosted, Replica};
 use self::leaderless::Leaderless;
+use super::condition::{Condition, Obstacle};
 use super::context::ReplicaContext;
 use super::error::PartitionError;
 use super::fetcher::ReplicaFetcherManager;
@@ -322,6 +323,29 @@ impl ReplicaManager {
             .get(&id)
             .ok_or(PartitionError::NotHosted)?
             .replica(partition)
+    }
+
+    /// The state of this broker's replica of `partition`, also if it is offline. `None` if it has none.
+    #[doc(hidden)]
+    pub fn condition(&self, id: TopicId, partition: i32) -> Option<Condition> {
+        let hosted = self.hosted.load();
+        let topic = hosted.by_id.get(&id)?;
+        match topic.replicas.get(usize::try_from(partition).ok()?)? {
+            Replica::Elsewhere => None,
+            Replica::Online(online) => {
+                Some(online.condition(|is_in_sync| {
+                    self.fetchers.get()?.obstacle(id, partition, is_in_sync)
+                }))
+            }
+            Replica::Offline { reason, .. } => {
+                // What follows the cause is advice that knows nothing of the other brokers.
+                let cause = reason.split(directories::BEFORE_ADVICE).next()?;
+                Some(Condition {
+                    obstacle: Some(Obstacle::LogUnavailable(cause.to_owned())),
+                    ..Condition::default()
+                })
+            }
+        }
     }
 
     /// Every replica on this broker whose log was opened, including those whose log has failed

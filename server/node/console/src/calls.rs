@@ -95,7 +95,7 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
         "health" => health::report(node).await,
         "memory" => node.console.memory().report(),
         "topics" => topics::list(node, arguments(&body)?).await,
-        "topic" => overview::topic(node, arguments(&body)?).await?,
+        "topic" => overview::topic(node, read().ok(), arguments(&body)?).await?,
         "broker" => overview::broker(node, arguments(&body)?).await?,
         "traffic" => traffic::totals(node, arguments(&body)?).await?,
         "groups" => groups::list(node, arguments(&body)?).await,

@@ -25,6 +25,7 @@ mod outages;
 mod overview;
 mod peers;
 mod records;
+mod replicas;
 mod schemas;
 mod security;
 mod settings;

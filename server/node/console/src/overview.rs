@@ -19,7 +19,7 @@ use crate::failure::{Failure, Result};
 use crate::health::Health;
 use crate::metadata::{self, Answers, Page};
 use crate::offsets::{self, TopicPartitions};
-use crate::{groups, schemas, transactions};
+use crate::{groups, replicas, schemas, transactions};
 
 /// How long the rows of groups and transactions are reused, for every browser.
 const COORDINATORS_INTERVAL: Duration = Duration::from_secs(3);
@@ -73,10 +73,20 @@ pub(crate) fn about(
 }
 
 /// A topic with a page of its partitions.
-pub(crate) async fn topic(caller: &Caller<'_>, asked: Named) -> Result {
+pub(crate) async fn topic(caller: &Caller<'_>, reader: Option<Caller<'_>>, asked: Named) -> Result {
     let topic: &Arc<TopicImage> = caller.topic(&asked.name)?;
     let page = Page::select([topic], asked.skip, |_| true);
-    let (page, health) = tokio::join!(partitions(caller, &page), Health::of(caller));
+    let explained = async {
+        let health = Health::of(caller).await;
+        (
+            replicas::of_page(caller, reader.as_ref(), &health, &page).await,
+            health,
+        )
+    };
+    let (mut page, (states, health)) = tokio::join!(partitions(caller, &page), explained);
+    for row in page["rows"].as_array_mut().into_iter().flatten() {
+        replicas::add_to(row, &states);
+    }
     let mut row = metadata::topic_row(&caller.image, topic, &health);
     row["id"] = topic.id.to_string().into();
     row["internal"] = schemas::is_protected(caller, &topic.name).into();

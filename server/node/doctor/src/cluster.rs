@@ -9,6 +9,8 @@ use highwater_diagnosis::stored::Content;
 use highwater_diagnosis::traffic::{Cursor, LogRange, Origin, Traffic, Untracked, Writer};
 use highwater_diagnosis::{Client, Event, Report, What};
 
+use crate::replicas::{PartitionReplicas, replicas};
+
 /// How long a consumer may take from its coordinator to the leaders.
 pub(crate) const START_MS: u64 = 15_000;
 /// How far apart the reports of two brokers may have been made.
@@ -18,6 +20,8 @@ pub(crate) struct Cluster<'a> {
     pub(crate) reports: &'a [Report],
     groups: BTreeMap<&'a str, &'a GroupReport>,
     topics: BTreeMap<&'a str, Topic<'a>>,
+    /// Those that some broker takes for unhealthy, by topic and number.
+    pub(crate) partitions: Vec<PartitionReplicas>,
 }
 
 #[derive(Default)]
@@ -132,7 +136,13 @@ impl<'a> Cluster<'a> {
             reports,
             groups: groups.map(|group| (group.id.as_str(), group)).collect(),
             topics,
+            partitions: replicas(reports),
         }
+    }
+
+    pub(crate) fn partitions_of(&self, topic: &str) -> &[PartitionReplicas] {
+        let from = &self.partitions[self.partitions.partition_point(|each| *each.topic < *topic)..];
+        &from[..from.partition_point(|each| each.topic == topic)]
     }
 
     pub(crate) fn groups(&self) -> impl Iterator<Item = &'a GroupReport> {

@@ -1,5 +1,8 @@
 //! What a user is told.
 
+use std::collections::BTreeSet;
+
+use highwater_diagnosis::text::printable;
 use highwater_diagnosis::{About, RECENT_MS};
 use serde::Serialize;
 
@@ -64,6 +67,12 @@ pub enum Cause {
     NoKey,
     BadTimestamp,
     TooFewReplicas,
+    ReplicaCannotAppend,
+    ReplicaBehind,
+    BrokerAway,
+    DiskAlmostFull,
+    CertificateExpiry,
+    SeveralClusters,
     FencedProducers,
     Quota,
     ProducerPerRecord,
@@ -91,9 +100,18 @@ pub enum Cause {
 impl Cause {
     /// Whether the cluster is at fault, and no client.
     pub fn is_outage(self) -> bool {
+        self.is_wear()
+            || matches!(
+                self,
+                Self::NoController | Self::NoLeader | Self::TooFewReplicas
+            )
+    }
+
+    /// Whether it is a fault of replicas that clients may not notice yet.
+    pub fn is_wear(self) -> bool {
         matches!(
             self,
-            Self::NoController | Self::NoLeader | Self::TooFewReplicas
+            Self::ReplicaCannotAppend | Self::ReplicaBehind | Self::BrokerAway
         )
     }
 
@@ -109,6 +127,12 @@ impl Cause {
             Self::NoKey => "Records for a compacted topic have no key",
             Self::BadTimestamp => "Records have a bad timestamp",
             Self::TooFewReplicas => "Too few replicas are in sync",
+            Self::ReplicaCannotAppend => "A replica cannot append",
+            Self::ReplicaBehind => "A replica stays behind",
+            Self::BrokerAway => "A broker stays away",
+            Self::DiskAlmostFull => "A disk is almost full",
+            Self::CertificateExpiry => "A certificate ends",
+            Self::SeveralClusters => "The bootstrap addresses lead to different clusters",
             Self::FencedProducers => "A producer is fenced",
             Self::Quota => "A quota throttles a client",
             Self::ProducerPerRecord => "A client connects again for every record",
@@ -147,9 +171,105 @@ pub struct Finding {
     pub change: String,
     /// How long ago it was last observed; 0 for what is true now.
     pub age_ms: u64,
+    #[serde(skip)]
+    pub parts: Parts,
+}
+
+/// The sentences of `observed` and `change`, if the finding shares some with others of its cause.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Parts(Vec<(Part, String)>);
+
+/// The kind of a sentence, in the order in which they are told.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Part {
+    Subject,
+    Reason,
+    Effect,
+    /// This and the following are the change.
+    Remedy,
+    Throttle,
+    ThrottleCommand,
+    Election,
+    ElectionCommand,
+}
+
+/// `findings` for people: those of the cluster that have one cause become one, with each sentence once and on its own line.
+pub fn by_cause(findings: &[Finding]) -> Vec<Finding> {
+    let mut merged: Vec<Finding> = Vec::new();
+    for finding in findings {
+        let is_alike = |other: &&mut Finding| {
+            (other.cause, other.severity) == (finding.cause, finding.severity)
+                && !other.parts.0.is_empty()
+                && !finding.parts.0.is_empty()
+        };
+        let Some(first) = merged.iter_mut().find(is_alike) else {
+            merged.push(finding.clone());
+            continue;
+        };
+        first.parts.0.extend_from_slice(&finding.parts.0);
+        first.age_ms = first.age_ms.min(finding.age_ms);
+        if first.about != finding.about {
+            first.about = About::default();
+        }
+        if first.who.lines().all(|who| who != finding.who) {
+            first.who = format!("{}\n{}", first.who, finding.who);
+        }
+    }
+    for finding in merged
+        .iter_mut()
+        .filter(|finding| !finding.parts.0.is_empty())
+    {
+        finding.join_parts("\n");
+    }
+    merged
 }
 
 impl Finding {
+    /// A problem that is true now.
+    pub(crate) fn of_parts(
+        symptom: Symptom,
+        cause: Cause,
+        about: About,
+        who: String,
+        parts: Vec<(Part, String)>,
+    ) -> Self {
+        let mut finding = Self {
+            severity: Severity::Problem,
+            symptom,
+            cause,
+            about,
+            who,
+            observed: String::new(),
+            change: String::new(),
+            age_ms: 0,
+            parts: Parts::default(),
+        };
+        finding.add_parts(parts);
+        finding
+    }
+
+    /// Writes `observed` and `change` anew, from all parts.
+    pub(crate) fn add_parts(&mut self, parts: Vec<(Part, String)>) {
+        let parts = parts
+            .into_iter()
+            .map(|(part, text)| (part, printable(&text).into_owned()));
+        self.parts.0.extend(parts);
+        self.join_parts(" ");
+    }
+
+    fn join_parts(&mut self, separator: &str) {
+        let mut seen = BTreeSet::new();
+        let Parts(parts) = &mut self.parts;
+        parts.retain(|part| seen.insert(part.clone()));
+        parts.sort_by_key(|(part, _)| *part);
+        let (observed, change) =
+            parts.split_at(parts.partition_point(|(part, _)| *part < Part::Remedy));
+        let join = |parts: &[(Part, String)]| {
+            Vec::from_iter(parts.iter().map(|(_, text)| text.as_str())).join(separator)
+        };
+        (self.observed, self.change) = (join(observed), join(change));
+    }
+
     #[must_use]
     pub(crate) fn with(self, severity: Severity) -> Self {
         Self { severity, ..self }

@@ -1,4 +1,4 @@
-//! Finds out what is going on with the clients of a cluster, and what is wrong with them.
+//! Finds out what is going on with the clients and [`replicas`] of a cluster, and what is wrong with them.
 //!
 //! The input is the [`Report`] of each broker, so the rules also see causes that span brokers. [`facts`] says who reads
 //! and writes, how far they are, and what they wait for. [`examine`] draws conclusions from the same reports.
@@ -21,7 +21,9 @@ mod facts;
 mod finding;
 mod groups;
 mod lag;
+mod nodes;
 mod outages;
+mod replicas;
 mod rules;
 mod scope;
 mod stored;
@@ -36,8 +38,9 @@ use highwater_diagnosis::text::printable;
 use self::cluster::Cluster;
 pub use self::coverage::is_thorough;
 pub use self::facts::{Row, Section, facts};
-pub use self::finding::{Cause, Finding, Severity, Symptom};
+pub use self::finding::{Cause, Finding, Parts, Severity, Symptom, by_cause};
 pub use self::groups::GroupCause;
+pub use self::replicas::{PartitionReplicas, ReplicaReason, ReplicaRole, ReplicaStatus, replicas};
 pub use self::scope::Scope;
 pub use self::stored::follow_up;
 
@@ -75,7 +78,14 @@ pub fn examine(reports: &[Report], scope: &Scope) -> Examination {
     // One lost broker leaves every topic with a replica out of sync.
     let mut is_first = true;
     remarks.retain(|remark| !remark.cause.is_outage() || std::mem::take(&mut is_first));
-    remarks.truncate(MAX_ALIKE);
+    // Nothing crowds out the warning of what is to come.
+    let mut others = 0..MAX_ALIKE;
+    remarks.retain(|remark| {
+        matches!(
+            remark.cause,
+            Cause::CertificateExpiry | Cause::DiskAlmostFull
+        ) || others.next().is_some()
+    });
     let (findings, others): (Vec<_>, Vec<_>) =
         (without_crowds(&findings).into_iter()).partition(|it| scope.includes(it, reports));
     Examination {
@@ -89,7 +99,8 @@ fn apply_rules(reports: &[Report]) -> Vec<Finding> {
     let cluster = Cluster::of(reports);
     let mut findings = groups::findings(&cluster);
     findings.extend(rules::findings(&cluster));
-    findings.extend(outages::findings(reports, &findings));
+    findings.extend(outages::findings(&cluster, &findings));
+    findings.extend(nodes::findings(reports));
     for finding in &mut findings {
         for text in [&mut finding.who, &mut finding.observed, &mut finding.change] {
             *text = printable(text).into_owned();

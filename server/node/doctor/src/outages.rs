@@ -6,11 +6,15 @@ use highwater_cluster::topic_name::{
     GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
 use highwater_diagnosis::outages::{NO_CONTROLLER, TopicOutage, Trouble};
-use highwater_diagnosis::text::{quoted, shell_word};
+use highwater_diagnosis::text::quoted;
 use highwater_diagnosis::{About, Event, Report, What};
 use kafka_protocol::ResponseError;
 
-use crate::words::{counted, listed};
+use crate::cluster::Cluster;
+use crate::finding::Part;
+use crate::replicas::advice::{self, Sentences};
+use crate::replicas::{PartitionReplicas, ReplicaRole, wear};
+use crate::words::{brokers, counted, listed};
 use crate::{Cause, Finding, MAX_ALIKE, Severity, Symptom};
 
 /// The outages of topics by the newest metadata that any broker has.
@@ -21,18 +25,46 @@ pub(crate) fn of_topics(reports: &[Report]) -> &[TopicOutage] {
 }
 
 /// The outages, except those that a problem among `known` tells already, with the name of a refused client.
-pub(crate) fn findings(reports: &[Report], known: &[Finding]) -> Vec<Finding> {
+pub(crate) fn findings(cluster: &Cluster<'_>, known: &[Finding]) -> Vec<Finding> {
     let is_new = |finding: &Finding| {
         !known.iter().any(|other| {
             (other.severity, other.cause, &other.about)
                 == (finding.severity, finding.cause, &finding.about)
         })
     };
-    let topics = of_topics(reports)
+    let mut worn = Vec::new();
+    for partitions in cluster
+        .partitions
+        .chunk_by(|one, other| one.topic == other.topic)
+    {
+        let noticed = Vec::from_iter(
+            partitions
+                .iter()
+                .filter(|partition| trouble_of(partition) != Trouble::UnderReplicated),
+        );
+        worn.extend(wear::findings(
+            &partitions[0].topic,
+            partitions,
+            &advice::troubled(&noticed),
+        ));
+    }
+    let topics = of_topics(cluster.reports)
         .iter()
-        .filter_map(|outage| of_topic(reports, outage))
-        .filter(is_new);
-    no_controller(reports).into_iter().chain(topics).collect()
+        .filter_map(|outage| of_topic(cluster, outage))
+        .filter(|finding| is_new(finding) && (finding.severity.counts() || worn.is_empty()));
+    let mut all = Vec::from_iter(no_controller(cluster.reports).into_iter().chain(topics));
+    all.extend(worn);
+    all
+}
+
+fn trouble_of(partition: &PartitionReplicas) -> Trouble {
+    let in_sync = (partition.replicas.iter())
+        .filter(|status| matches!(status.role, ReplicaRole::Leader | ReplicaRole::InSync));
+    match partition.leader {
+        None => Trouble::NoLeader,
+        Some(_) if Some(in_sync.count()) < partition.min_insync_replicas => Trouble::UnderMinIsr,
+        Some(_) => Trouble::UnderReplicated,
+    }
 }
 
 fn no_controller(reports: &[Report]) -> Option<Finding> {
@@ -44,7 +76,7 @@ fn no_controller(reports: &[Report]) -> Option<Finding> {
         [] => "the controllers".to_owned(),
         voters => format!("the controllers ({})", listed(voters)),
     };
-    let brokers = listed(without.iter().map(|(id, _)| format!("broker {id}")));
+    let names = listed(without.iter().map(|(id, _)| format!("broker {id}")));
     let (who, observed, change) = if with.is_empty() {
         (
             "all clients".to_owned(),
@@ -55,11 +87,11 @@ fn no_controller(reports: &[Report]) -> Option<Finding> {
         )
     } else {
         (
-            format!("the clients of {brokers}"),
+            format!("the clients of {names}"),
             format!(
-                "The active controller of the quorum is out of reach of {brokers}, whose metadata may be stale."
+                "The active controller of the quorum is out of reach of {names}, whose metadata may be stale."
             ),
-            format!("Check the network between {brokers} and {controllers}."),
+            format!("Check the network between {names} and {controllers}."),
         )
     };
     Some(Finding {
@@ -73,6 +105,7 @@ fn no_controller(reports: &[Report]) -> Option<Finding> {
             "{change} Then this shows the quorum: highwater metadata-quorum --bootstrap-server HOST:PORT describe --status"
         ),
         age_ms: 0,
+        parts: Default::default(),
     })
 }
 
@@ -126,76 +159,115 @@ pub(crate) fn explain(reports: &[Report], event: &Event, error: ResponseError) -
         })
 }
 
-/// A broker that has sent a report is running, so its replica is missing for another reason, such as a replaced disk.
-fn how_to_get_logs_back(reports: &[Report], outage: &TopicOutage) -> String {
-    let mut stopped = outage.clone();
-    for report in reports {
-        stopped.missing.remove(&report.broker);
+/// Why the partitions of `topic` have this `trouble`, and what to change.
+pub(crate) fn reasons_and_remedies(
+    cluster: &Cluster<'_>,
+    topic: &str,
+    trouble: Trouble,
+    missing: &BTreeSet<i32>,
+) -> Sentences {
+    let partitions = cluster.partitions_of(topic).iter();
+    let partitions =
+        Vec::from_iter(partitions.filter(|partition| trouble_of(partition) == trouble));
+    if partitions.is_empty() {
+        return without_replicas(cluster.reports, trouble, missing);
     }
-    if stopped.missing.is_empty() {
-        let running = outage.missing_brokers();
-        format!(
-            "No broker needs starting. Read the errors logged by {running}, and check the log directories there."
-        )
-    } else {
-        let stopped = stopped.missing_brokers();
-        format!("Start {stopped}, with the same log directories.")
+    let mut sentences = advice::by_reason(topic, &advice::troubled(&partitions));
+    match trouble {
+        Trouble::NoLeader => {
+            let stuck = partitions
+                .iter()
+                .filter(|partition| advice::needs_election(partition));
+            sentences.extend(advice::election(
+                topic,
+                &Vec::from_iter(stuck.map(|partition| partition.partition)),
+            ));
+            if sentences.iter().all(|(part, _)| *part < Part::Remedy) {
+                let text =
+                    "If this lasts, read the log of the active controller, which elects a leader.";
+                sentences.push((Part::Remedy, text.to_owned()));
+            }
+        }
+        Trouble::UnderMinIsr => sentences.extend(advice::below_minimum(&partitions)),
+        Trouble::UnderReplicated | Trouble::SilentLeader => {
+            sentences.retain(|(part, _)| *part < Part::Remedy)
+        }
     }
+    sentences
 }
 
-fn of_topic(reports: &[Report], outage: &TopicOutage) -> Option<Finding> {
-    let (missing, topic) = (outage.missing_brokers(), shell_word(&outage.topic));
-    let coordinated = coordinated_by(&outage.topic);
-    let (symptom, cause, effect, change) = match outage.trouble {
-        Trouble::NoLeader => (
+/// For brokers of an earlier release, and for a topic for whose replicas the reports had no room.
+fn without_replicas(reports: &[Report], trouble: Trouble, missing: &BTreeSet<i32>) -> Sentences {
+    let is_running = |id: &&i32| reports.iter().any(|report| report.broker == **id);
+    let stopped = brokers(missing.iter().filter(|id| !is_running(id)));
+    let mut sentences = if stopped.is_empty() {
+        vec![(
+            Part::Remedy,
+            format!(
+                "No broker needs starting. Read the errors logged by {}.",
+                brokers(missing)
+            ),
+        )]
+    } else {
+        vec![
+            (Part::Reason, format!("Missing: {stopped}.")),
+            (
+                Part::Remedy,
+                format!("Start {stopped}, with the same log directories."),
+            ),
+        ]
+    };
+    if trouble == Trouble::UnderReplicated {
+        sentences.pop();
+    }
+    sentences
+}
+
+fn of_topic(cluster: &Cluster<'_>, outage: &TopicOutage) -> Option<Finding> {
+    let (symptom, cause, effect) = match (outage.trouble, coordinated_by(&outage.topic)) {
+        (Trouble::NoLeader, Some(_)) => (
             Symptom::NoRecords,
             Cause::NoLeader,
-            match coordinated {
-                Some(_) => "These clients have no coordinator.",
-                None => "Nothing can be written or read there.",
-            },
-            format!(
-                "{} If those are lost for good, this elects a running replica, which may lack records: highwater \
-                 leader-election --bootstrap-server HOST:PORT --election-type unclean --topic {topic} --partition {}",
-                how_to_get_logs_back(reports, outage),
-                outage.partitions.first()?
-            ),
+            "These clients have no coordinator.",
         ),
-        Trouble::UnderMinIsr => (
+        (Trouble::NoLeader, None) => (
+            Symptom::NoRecords,
+            Cause::NoLeader,
+            "Nothing can be written or read there.",
+        ),
+        (Trouble::UnderMinIsr, Some(_)) => (
             Symptom::WritesFail,
             Cause::TooFewReplicas,
-            match coordinated {
-                Some(_) => "The coordinator of these clients cannot store anything.",
-                None => {
-                    "Writes with acks=all are refused, and consumers do not get the other writes yet."
-                }
-            },
-            format!(
-                "Bring {missing} back in sync. Lowering the topic's min.insync.replicas also lets writes through, with \
-                 fewer copies. This shows what is left: highwater topics describe {topic} --under-min-isr-partitions"
-            ),
+            "The coordinator of these clients cannot store anything.",
         ),
-        Trouble::UnderReplicated => (
+        (Trouble::UnderMinIsr, None) => (
+            Symptom::WritesFail,
+            Cause::TooFewReplicas,
+            "Writes with acks=all are refused, and consumers do not get the other writes yet.",
+        ),
+        (Trouble::UnderReplicated, _) => (
             Symptom::WritesFail,
             Cause::TooFewReplicas,
             "Enough replicas are left.",
-            String::new(),
         ),
-        Trouble::SilentLeader => return None,
+        (Trouble::SilentLeader, _) => return None,
     };
-    Some(Finding {
-        severity: match outage.trouble {
-            Trouble::UnderReplicated => Severity::Fact,
-            _ => Severity::Problem,
-        },
-        symptom,
-        cause,
-        about: About::topic(&outage.topic),
-        who: affected(reports, outage),
-        observed: format!("{outage} {effect}"),
-        change,
-        age_ms: 0,
-    })
+    let subject = TopicOutage {
+        missing: BTreeSet::new(),
+        ..outage.clone()
+    };
+    let mut sentences =
+        reasons_and_remedies(cluster, &outage.topic, outage.trouble, &outage.missing);
+    sentences.extend([
+        (Part::Subject, subject.to_string()),
+        (Part::Effect, effect.to_owned()),
+    ]);
+    let who = affected(cluster.reports, outage);
+    let finding = Finding::of_parts(symptom, cause, About::topic(&outage.topic), who, sentences);
+    Some(finding.with(match outage.trouble {
+        Trouble::UnderReplicated => Severity::Fact,
+        _ => Severity::Problem,
+    }))
 }
 
 /// Moves the outages to the front, since they cause other findings. One lost broker can take thousands of topics with
@@ -220,10 +292,11 @@ pub(crate) fn put_first(findings: Vec<Finding>) -> Vec<Finding> {
         let mut topics = alike.chunk_by(|one, other| one.about == other.about);
         kept.extend(topics.by_ref().take(MAX_ALIKE).flatten().cloned());
         if let (more @ 1.., Some(last)) = (topics.count(), kept.last_mut()) {
-            last.observed += &format!(
-                " This also affects at least {}.",
+            let text = format!(
+                "This also affects at least {}.",
                 counted(more, "other topic")
             );
+            last.add_parts(vec![(Part::Effect, text)]);
         }
     }
     kept.extend(others);

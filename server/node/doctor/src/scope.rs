@@ -48,6 +48,7 @@ impl Scope {
         }
         if finding.cause.is_outage() {
             match finding.about.topic.as_deref() {
+                _ if finding.cause.is_wear() => {}
                 None => return true,
                 Some(GROUP_METADATA_TOPIC) if self.group.is_some() => {
                     return outages::of_topics(reports).iter().any(|outage| {
@@ -134,6 +135,7 @@ mod tests {
                 observed,
                 change,
                 age_ms,
+                parts: Default::default(),
             };
             assert_eq!(
                 scopes

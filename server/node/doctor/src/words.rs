@@ -31,6 +31,21 @@ pub(crate) fn listed(items: impl IntoIterator<Item = impl ToString>) -> String {
     }
 }
 
+/// Such as `broker 2 and broker 3`.
+pub(crate) fn brokers<'a>(ids: impl IntoIterator<Item = &'a i32>) -> String {
+    Vec::from_iter(ids.into_iter().map(|id| format!("broker {id}"))).join(" and ")
+}
+
+/// All of the sorted `numbers`, such as `0-3,7`.
+pub(crate) fn ranges(numbers: &[i32]) -> String {
+    let runs = numbers.chunk_by(|one, next| one.checked_add(1) == Some(*next));
+    let runs = runs.map(|run| match run {
+        [first, .., last] => format!("{first}-{last}"),
+        _ => listed(run),
+    });
+    Vec::from_iter(runs).join(",")
+}
+
 /// Such as `topic "orders", partition 0`.
 pub(crate) fn partition_name(topic: &str, partition: i32) -> String {
     format!("topic {}, partition {partition}", quoted(topic))

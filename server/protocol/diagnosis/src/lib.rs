@@ -17,6 +17,7 @@ mod mask;
 pub mod outages;
 mod recent;
 mod refusal;
+pub mod replicas;
 mod report;
 pub mod samples;
 pub mod stored;
@@ -31,6 +32,6 @@ pub use mask::MaskKey;
 pub use recent::Recent;
 pub use refusal::Attention;
 pub use report::{
-    ConnectedClient, LastError, ListenerState, Report, Resource, TopicProblem, Viewer,
+    Certificate, ConnectedClient, LastError, ListenerState, Report, Resource, TopicProblem, Viewer,
 };
 pub use transport::{NoReport, Query};

@@ -8,6 +8,7 @@ use crate::event::{ANONYMOUS, About, Client, Event, RECENT_MS, What};
 use crate::groups::GroupsReport;
 use crate::mask::MaskKey;
 use crate::outages::Outages;
+use crate::replicas::Replicas;
 use crate::stored::Stored;
 use crate::text::is_clipped;
 use crate::traffic::Traffic;
@@ -48,6 +49,22 @@ pub struct Report {
     /// The answers to [`Query::places`](crate::Query::places).
     #[serde(deserialize_with = "known_items")]
     pub stored: Vec<Stored>,
+    /// `None` from a broker of release 0.1.33 or earlier.
+    pub replicas: Option<Replicas>,
+    pub certificates: Vec<Certificate>,
+    /// The caller may add the reports of fenced brokers here. They serve no clients, so only their replicas count.
+    #[serde(skip)]
+    pub fenced: Vec<Report>,
+}
+
+/// The first to expire in a listener's chain, up to its authority.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Certificate {
+    pub listener: String,
+    pub subject: String,
+    /// Negative once it has expired.
+    pub left_ms: i64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -206,6 +223,7 @@ impl Report {
         if !viewer.sees(Resource::Cluster) {
             self.is_restricted = true;
             self.unlisted_clients = 0;
+            self.certificates.clear();
             // Without the hosts that have arrived, every client would seem lost.
             self.listeners.clear();
             (self.events).retain(|event| {
@@ -249,6 +267,10 @@ impl Report {
         if let Some(outages) = &mut self.outages {
             outages.restrict(viewer);
         }
+        if let Some(replicas) = &mut self.replicas {
+            replicas.restrict(viewer);
+        }
+        (self.fenced.iter_mut()).for_each(|report| report.restrict(viewer));
         (self.uncreatable).retain(|name, _| viewer.sees_all(&About::topic(name)));
     }
 }

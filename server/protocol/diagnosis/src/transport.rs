@@ -10,6 +10,7 @@ use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
+use crate::replicas::Selection;
 use crate::report::Report;
 use crate::stored::Place;
 
@@ -38,9 +39,19 @@ pub struct Query {
     pub only_outages_of: Option<BTreeSet<String>>,
     /// Also asks what is stored at those of these places that the broker leads. A broker of 0.1.25 does not say.
     pub places: Vec<Place>,
+    /// Also asks for the replicas of these partitions. A full report has those of the partitions that are not healthy.
+    pub replicas: Option<Selection>,
 }
 
 impl Query {
+    /// Asks only for the state of the quorum, and for the replicas of `selection`.
+    pub fn of_replicas(selection: Selection) -> Self {
+        Self {
+            replicas: Some(selection),
+            ..Self::brief(Vec::new())
+        }
+    }
+
     /// Asks only for the state of the quorum, and for what is stored at `places`.
     pub fn brief(places: Vec<Place>) -> Self {
         Self {

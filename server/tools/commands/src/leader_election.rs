@@ -18,6 +18,8 @@ use crate::lists::duplicates;
 
 /// How long the controller may take.
 const TIMEOUT_MS: i32 = 30_000;
+/// More than a topic has.
+const MAX_INDEXES: usize = 1_000_000;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -40,9 +42,9 @@ pub struct LeaderElectionArguments {
     #[arg(long, value_name = "TOPIC", requires = "partition")]
     topic: Option<String>,
 
-    /// Partition of --topic to elect a leader for
-    #[arg(long, value_name = "INDEX", requires = "topic")]
-    partition: Option<i32>,
+    /// Partition of --topic to elect a leader for, or several, such as 0-3,7
+    #[arg(long, value_name = "INDEX", requires = "topic", value_parser = parse_indexes)]
+    partition: Option<BTreeSet<i32>>,
 
     /// Run the election in all partitions that need one
     #[arg(long)]
@@ -67,6 +69,21 @@ fn parse_type(text: &str) -> Result<ElectionType, String> {
     types
         .find(|election_type| type_name(*election_type).eq_ignore_ascii_case(text))
         .ok_or_else(|| format!("Value [{text}] is not one of [[PREFERRED,UNCLEAN]]"))
+}
+
+fn parse_indexes(text: &str) -> Result<BTreeSet<i32>, String> {
+    let number = |text: &str| text.parse::<i32>().map_err(|error| error.to_string());
+    let mut indexes = BTreeSet::new();
+    for item in text.split(',') {
+        let (first, last) =
+            (item.split_once('-').filter(|(first, _)| !first.is_empty())).unwrap_or((item, item));
+        let range = number(first)?..=number(last)?;
+        if range.is_empty() || indexes.len() + range.clone().count() > MAX_INDEXES {
+            return Err(format!("{item} is no range of a topic's partitions"));
+        }
+        indexes.extend(range);
+    }
+    Ok(indexes)
 }
 
 pub(super) async fn run(arguments: LeaderElectionArguments, out: &mut dyn Write) -> Result<()> {
@@ -103,9 +120,13 @@ fn wanted(arguments: &LeaderElectionArguments) -> Result<Option<Wanted>> {
         return parse_partitions(&json::read_file(file)?).map(Some);
     }
     let topic = arguments.topic.as_deref();
-    Ok(topic
-        .zip(arguments.partition)
-        .map(|(topic, partition)| BTreeSet::from([TopicPartition::new(topic, partition)])))
+    let named = topic.zip(arguments.partition.as_ref());
+    Ok(named.map(|(topic, indexes)| {
+        indexes
+            .iter()
+            .map(|index| TopicPartition::new(topic, *index))
+            .collect()
+    }))
 }
 
 fn parse_partitions(text: &str) -> Result<Wanted> {
@@ -245,6 +266,15 @@ mod tests {
             error.to_string(),
             "Replica election data is missing \"partitions\" field"
         );
+    }
+
+    #[test]
+    fn partitions_are_listed_by_number_and_range() {
+        assert_eq!(parse_indexes("7,0-2"), Ok([0, 1, 2, 7].into()));
+        assert_eq!(parse_indexes("-1"), Ok([-1].into()));
+        for wrong in ["", "1,", "3-1", "1-", "a", "0-2147483647"] {
+            assert!(parse_indexes(wrong).is_err(), "{wrong}");
+        }
     }
 
     #[test]

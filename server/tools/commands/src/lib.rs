@@ -44,6 +44,7 @@ mod properties;
 mod reassign;
 mod rebalance;
 pub mod releases;
+mod replicas;
 mod schemas;
 mod schemas_tool;
 mod secrets;

@@ -354,6 +354,10 @@ async fn call(cluster: &Cluster, name: &str, mut fields: Fields) -> Result<Value
             }
             return Ok(json!({ "records": records }));
         }
+        "replicas" => {
+            let topic: Option<String> = fields.last("topic")?;
+            return Ok(json!({ "partitions": cluster.replicas(topic.as_deref())? }));
+        }
         "wait_for_committed" => {
             let (group, topic): (String, Option<String>) =
                 (fields.take("group")?, fields.take("topic")?);

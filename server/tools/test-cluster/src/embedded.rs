@@ -432,6 +432,14 @@ impl EmbeddedCluster {
         self.cluster.state()
     }
 
+    /// Where each replica of `topic`, or of all topics, is and why it is behind, as `highwater replicas` shows it.
+    pub fn replicas(
+        &self,
+        topic: Option<&str>,
+    ) -> Result<Vec<crate::PartitionReplicas>, CallError> {
+        self.cluster.replicas(topic)
+    }
+
     /// The last 10,000 client requests, oldest first.
     pub fn requests(&self) -> Vec<LoggedRequest> {
         self.cluster.faults.logged(0)

@@ -36,6 +36,7 @@ pub use calls::{Coordinated, Peer};
 pub use cluster::Cluster;
 pub use embedded::{ClusterOptions, EmbeddedCluster};
 pub use error::CallError;
+pub use highwater_doctor::{PartitionReplicas, ReplicaReason, ReplicaRole, ReplicaStatus};
 pub use requests::{FaultKind, LoggedPartition, LoggedRequest, Requests, When};
 pub use state::{
     AssignedPartition, BrokerInfo, BrokerState, ClusterState, GroupInfo, GroupOffset, MemberInfo,

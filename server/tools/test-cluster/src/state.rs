@@ -1,11 +1,13 @@
 //! The state of a cluster as it is reported to tests.
 
+use highwater_diagnosis::replicas::Selection;
+use highwater_doctor::PartitionReplicas;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
 use serde::Serialize;
 
 use crate::error::Result;
-use crate::{Cluster, FaultKind};
+use crate::{CallError, Cluster, FaultKind};
 
 /// A snapshot of a cluster's state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -129,6 +131,26 @@ pub struct GroupOffset {
 }
 
 impl Cluster {
+    /// What the running brokers say of the replicas of `topic`, or of all. No fault of a link or a request affects this.
+    pub(crate) fn replicas(&self, topic: Option<&str>) -> Result<Vec<PartitionReplicas>> {
+        let selection = Selection {
+            topic: topic.map(str::to_owned),
+            partitions: None,
+        };
+        let running = self.broker_ids().filter_map(|id| self.serving(id).ok());
+        let reports =
+            Vec::from_iter(running.map(|node| node.broker.report_of_replicas(&selection)));
+        let partitions = highwater_doctor::replicas(&reports);
+        match topic {
+            _ if reports.is_empty() => Err(CallError::conflict("no broker is running")),
+            Some(topic) if partitions.is_empty() => Err(CallError::invalid(
+                "topic",
+                format!("there is no topic {topic}"),
+            )),
+            _ => Ok(partitions),
+        }
+    }
+
     /// Whether a broker is starting, running, paused or stopped.
     pub fn broker_state(&self, id: i32) -> BrokerState {
         self.node(id)

@@ -131,13 +131,19 @@ impl Background {
         );
     }
 
-    /// Starts the task that samples the ends of the logs for the doctor.
-    pub(super) fn start_sampling(&mut self, broker: &Broker) {
+    /// Starts the tasks that sample the ends of the logs and the replicas that are out of sync, for the doctor.
+    pub(super) fn start_sampling(&mut self, broker: &Arc<Broker>) {
         let records = Arc::downgrade(&broker.parts.records);
         let period = millis(highwater_diagnosis::samples::PERIOD_MS);
         self.every("samples", period, period, move |replicas| {
             if let Some(records) = records.upgrade() {
                 records.readers.sample(replicas);
+            }
+        });
+        let broker = Arc::downgrade(broker);
+        self.every("replicas out of sync", period, period, move |_| {
+            if let Some(broker) = broker.upgrade() {
+                crate::diagnosis::replicas::sample(&broker);
             }
         });
     }

@@ -235,6 +235,7 @@ pub(super) fn components(
         quotas: ClientQuotas::new(current.quota_windows()),
         security,
         progress: Progress::default(),
+        replica_watch: Default::default(),
         stop,
         parts,
     })

@@ -2,12 +2,15 @@
 
 mod groups;
 mod reasons;
+pub(crate) mod replicas;
 mod topics;
 
 use std::sync::Arc;
 
+use highwater_diagnosis::replicas::Selection;
 use highwater_diagnosis::stored::MAX_PLACES;
 use highwater_diagnosis::{Address, Client, Event, Query, Report, What};
+use highwater_host::aside;
 use highwater_network::RequestContext;
 use highwater_quotas::{Allowance, QuotaKind};
 use highwater_records::api::produce::limits_of;
@@ -37,6 +40,11 @@ impl<'a> Reporter<'a> {
         };
         report.broker = broker.controller.broker_id().0;
         report.outages = Some(outages);
+        if query.only_outages_of.is_none() || query.replicas.is_some() {
+            report.replicas = Some(aside::run(|| {
+                replicas::report(broker, query.replicas.as_ref())
+            }));
+        }
         for place in query.places.iter().take(MAX_PLACES) {
             if broker.authorizer.may_read(ctx, &place.topic) {
                 report
@@ -66,7 +74,20 @@ impl<'a> Reporter<'a> {
         report.topics = topics::problems(broker, &image, &report).await;
         report.lookalikes = topics::lookalikes(&image, &report);
         report.uncreatable = topics::uncreatable(broker, &image, &report);
+        report.certificates = broker.security.certificates(broker.now_ms());
         report
+    }
+}
+
+impl Broker {
+    /// This broker's report on the replicas of `selection`, without regard to ACLs.
+    #[doc(hidden)]
+    pub fn report_of_replicas(&self, selection: &Selection) -> Report {
+        Report {
+            broker: self.controller.broker_id().0,
+            replicas: Some(replicas::report(self, Some(selection))),
+            ..Report::default()
+        }
     }
 }
 

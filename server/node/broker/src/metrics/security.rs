@@ -42,13 +42,13 @@ pub(super) fn encode(families: &mut Families<'_>, broker: &Broker) -> fmt::Resul
         "Batches that had to wait because decompression.max.bytes was used up.",
         highwater_storage::record_batch::decoder_waits(),
     )?;
-    let certificates = broker.security.certificates();
+    let certificates = broker.security.certificates(broker.now_ms());
     families.gauges(
         "highwater_tls_certificate_days_left",
-        "Whole days until a listener's certificate expires.",
-        certificates.iter().map(|(listener, ends_ms)| {
-            let days = (ends_ms - broker.now_ms()).div_euclid(DAY_MS);
-            ([("listener", listener.as_str())], days)
+        "Whole days until the first certificate in a listener's chain expires, up to its authority.",
+        certificates.iter().map(|certificate| {
+            let days = certificate.left_ms.div_euclid(DAY_MS);
+            ([("listener", certificate.listener.as_str())], days)
         }),
     )?;
     let throttled =

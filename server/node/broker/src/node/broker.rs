@@ -6,6 +6,7 @@ use std::sync::Arc;
 use highwater_authorizer::Authorizer;
 use highwater_config::{DynamicConfig, MetricsConfig};
 use highwater_controller::{BrokerSessions, ControllerHandle};
+use highwater_diagnosis::replicas::Watch;
 use highwater_groups::GroupCoordinator;
 use highwater_host::clock::now_ms;
 use highwater_network::NetworkMetrics;
@@ -66,6 +67,7 @@ pub struct Broker {
     pub(crate) share_coordinator: Arc<ShareCoordinator>,
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) progress: Progress,
+    pub(crate) replica_watch: parking_lot::Mutex<Watch>,
     pub(crate) stop: StopFlag,
     pub(crate) parts: Parts,
 }

@@ -14,6 +14,7 @@ use arc_swap::ArcSwap;
 use highwater_config::settings::ClientSecurity;
 use highwater_config::{BrokerConfig, DynamicConfig, OutgoingSecurityConfig, SecurityConfig};
 use highwater_controller::{ControllerHandle, ScramNotes};
+use highwater_diagnosis::Certificate;
 use highwater_host::{clock, task};
 use highwater_metadata::MetadataSubscriber;
 use highwater_network::{ListenerSasl, ListenerSecurity, NetworkSettings};
@@ -148,11 +149,16 @@ impl NodeSecurity {
         first_of(self.load(changed, is_concerned).1)
     }
 
-    /// When the certificate of each listener ends, in milliseconds since 1970.
-    pub(crate) fn certificates(&self) -> Vec<(String, i64)> {
+    /// For each listener, the certificate of its chain that ends first.
+    pub(crate) fn certificates(&self, now_ms: i64) -> Vec<Certificate> {
         let loaded = self.loaded.load();
         let end = |(name, stores): (&String, &Arc<Stores>)| {
-            Some((name.clone(), stores.server.as_ref()?.expires_at_ms()))
+            let (subject, ends_ms) = stores.server.as_ref()?.first_to_expire();
+            Some(Certificate {
+                listener: name.clone(),
+                subject,
+                left_ms: ends_ms - now_ms,
+            })
         };
         loaded.stores.iter().filter_map(end).collect()
     }

@@ -8,12 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use highwater_authorizer::Resource;
 use highwater_diagnosis::text::clip;
 use highwater_diagnosis::{ConnectedClient, Query, Report};
-use highwater_doctor::{Cause, Examination, Finding, Scope, Section, Severity, examine, facts};
+use highwater_doctor::{
+    Cause, Examination, Finding, Scope, Section, Severity, by_cause, examine, facts,
+};
 use kafka_protocol::messages::ApiKey;
 use serde_json::{Value, json};
 
-pub(crate) use self::reports::LastReports;
 use self::reports::Reports;
+pub(crate) use self::reports::{LastReports, ask};
 use crate::caller::Caller;
 use crate::calls::Named;
 use crate::failure::Result;
@@ -31,10 +33,9 @@ pub(crate) async fn findings(
     let ((examination, mut facts), all) =
         reports::diagnosed(node.console, query, reader.as_ref(), rules).await?;
     let Examination {
-        mut findings,
-        remarks,
-        ..
+        findings, remarks, ..
     } = examination;
+    let mut findings = by_cause(&findings);
     if reader.is_some() {
         let (seen, past): (Vec<_>, Vec<_>) = remarks
             .into_iter()
@@ -72,6 +73,7 @@ fn outline(mut finding: Finding) -> Option<Finding> {
         finding.observed,
         finding.change,
         finding.age_ms,
+        finding.parts,
     ) = Default::default();
     finding.about.transactional_id = None;
     matches!(
@@ -85,6 +87,9 @@ fn outline(mut finding: Finding) -> Option<Finding> {
             | NoKey
             | BadTimestamp
             | TooFewReplicas
+            | ReplicaCannotAppend
+            | ReplicaBehind
+            | BrokerAway
             | FencedProducers
             | ProducerPerRecord
             | RefusedWrite
@@ -109,7 +114,7 @@ fn findings_page(findings: &[Finding], all: &Reports, hidden: Option<&str>) -> V
     // Outages are above every page already.
     let headlines = problems
         .clone()
-        .filter(|finding| !finding.cause.is_outage())
+        .filter(|finding| !finding.cause.is_outage() || finding.cause.is_wear())
         .map(|it| (it.cause, &it.about.group, &it.about.topic));
     page["headlines"] = paged(
         BTreeSet::from_iter(headlines),

@@ -25,7 +25,7 @@ pub(crate) type LastReports = Mutex<VecDeque<(Query, Instant, Arc<Reports>)>>;
 
 #[derive(Clone, Default)]
 pub(crate) struct Reports {
-    pub(super) reports: Vec<Report>,
+    pub(crate) reports: Vec<Report>,
     /// Why some brokers have given none.
     pub(super) problems: Vec<String>,
 }
@@ -72,8 +72,9 @@ async fn add_stored(node: &Caller<'_>, health: &Health, query: &Query, all: &mut
     }
 }
 
-async fn ask(node: &Caller<'_>, health: &Health, query: &Query) -> Reports {
-    let answers = node.active_brokers().map(async |broker| {
+/// The reports of the active brokers. The first carries those of the others that run.
+pub(crate) async fn ask(node: &Caller<'_>, health: &Health, query: &Query) -> Reports {
+    let answers = node.image.brokers().keys().map(async |&broker| {
         if let Some(reason) = health.no_answer(broker) {
             return Err(Failure::unavailable(reason));
         }
@@ -82,11 +83,21 @@ async fn ask(node: &Caller<'_>, health: &Health, query: &Query) -> Reports {
             .map_err(|reason| Failure::unavailable(format!("Broker {broker}: {reason}.")))
     });
     let mut all = Reports::default();
-    for answer in join_all(answers).await {
-        match answer {
-            Ok(report) => all.reports.push(report),
-            Err(failure) => all.problems.push(failure.text),
+    let mut fenced = Vec::new();
+    for (answer, broker) in join_all(answers)
+        .await
+        .into_iter()
+        .zip(node.image.brokers().values())
+    {
+        match (answer, broker.is_active()) {
+            (Ok(report), true) => all.reports.push(report),
+            (Ok(report), false) => fenced.push(report),
+            (Err(failure), true) => all.problems.push(failure.text),
+            (Err(_), false) => {}
         }
+    }
+    if let Some(first) = all.reports.first_mut() {
+        first.fenced = fenced;
     }
     all.problems.dedup();
     all

@@ -114,6 +114,7 @@ impl GroupCause {
             observed,
             change: change.into(),
             age_ms,
+            parts: Default::default(),
         }
     }
 }

@@ -4,10 +4,11 @@ use highwater_diagnosis::About;
 use highwater_diagnosis::text::{duration, shell_word, times};
 
 use super::GroupCause;
+use super::members::session_setting;
 use crate::cluster::{Cluster, SKEW_MS, delivered_ms, may_belong};
 use crate::lag::{Lag, Rates, Stall, Status};
 use crate::stored::explanation;
-use crate::times::SETTLE_MS;
+use crate::times::{LASTING_MS, SETTLE_MS};
 use crate::words::{counted, partition_name};
 use crate::{Finding, Severity};
 
@@ -54,6 +55,19 @@ fn stalled(cluster: &Cluster<'_>, lag: &Lag<'_>, stall: Stall) -> Finding {
         duration(lag.still_ms()),
         counted(lag.waiting(), "record")
     );
+    if let Some(member) = lag.member.filter(|member| member.silent_ms >= LASTING_MS) {
+        let observed = format!(
+            "{stands} This member has sent no heartbeat for {}, so it has probably ended. Nobody else reads its \
+             partitions until its session ends, in {}.",
+            duration(member.silent_ms),
+            duration(member.session_timeout_ms.saturating_sub(member.silent_ms))
+        );
+        let change = format!(
+            "Start the member again. For a shorter wait, lower {}.",
+            session_setting(member.is_classic)
+        );
+        return of_member(GroupCause::AwaitedMember, lag, observed, &change).with(Severity::Note);
+    }
     // pause() is there to stop for as long as the application likes, so only failed attempts are a problem.
     let (severity, offset, observed) = match stall {
         Stall::GoesBack(again) => (

@@ -26,6 +26,7 @@ pub(super) fn finding(cluster: &Cluster<'_>, group: &GroupReport) -> Option<Find
     let is_settled = (group.rebalances.last()).is_none_or(|last| last.age_ms >= MOMENT_MS);
     let has_reason = (cluster.reports.iter()).any(|it| it.uncreatable.contains_key(topic));
     (is_settled && !has_reason).then(|| Finding {
+        parts: Default::default(),
         severity: Severity::Problem,
         symptom: Symptom::NoRecords,
         cause: Cause::UnknownTopic,

@@ -119,6 +119,7 @@ impl Occurred for Event {
             observed,
             change,
             age_ms: self.age_ms,
+            parts: Default::default(),
         }
     }
 }

@@ -149,6 +149,7 @@ pub(super) fn timed_out(evidence: &Evidence<'_>) -> Vec<Finding> {
             ),
             change: "Commit each transaction sooner, or raise the producer's transaction.timeout.ms.".to_owned(),
             age_ms,
+            parts: Default::default(),
         }
     });
     findings.collect()

@@ -245,6 +245,7 @@ pub(super) fn not_created(evidence: &Evidence<'_>) -> Vec<Finding> {
             ),
             change: format!("If brokers are lacking, start them, or lower the brokers' {setting}."),
             age_ms: 0,
+            parts: Default::default(),
         }
     });
     findings.collect()

@@ -5,9 +5,12 @@ use kafka_protocol::messages::ApiKey;
 
 use super::evidence::{Evidence, Occurred};
 use crate::cluster::may_be_same;
+use crate::finding::Part;
+use crate::outages::reasons_and_remedies;
 use crate::times::SETTLE_MS;
 use crate::{Cause, Finding, Severity, Symptom};
 use highwater_diagnosis::TopicProblem;
+use highwater_diagnosis::outages::Trouble;
 use highwater_diagnosis::text::{is_slip, quoted, shell_word};
 use highwater_diagnosis::{Event, What};
 
@@ -143,17 +146,24 @@ pub(super) fn too_few_replicas(evidence: &Evidence<'_>, event: &Event) -> Option
     else {
         return None;
     };
-    let missing = Vec::from_iter(missing.iter().map(|id| format!("broker {id}"))).join(" and ");
-    let observed = format!(
+    let subject = format!(
         "Its writes with acks=all were refused: topic {} has fewer than {min_isr} in-sync replicas in {partitions} of \
-         its partitions. Missing: {missing}.",
+         its partitions.",
         quoted(topic)
     );
-    let change = format!(
-        "Bring {missing} back in sync. Lowering the topic's min.insync.replicas also lets writes through, with fewer \
-         copies."
+    let mut finding = event.to_finding(
+        Symptom::WritesFail,
+        Cause::TooFewReplicas,
+        String::new(),
+        String::new(),
     );
-    let finding = event.to_finding(Symptom::WritesFail, Cause::TooFewReplicas, observed, change);
+    finding.add_parts(vec![(Part::Subject, subject)]);
+    finding.add_parts(reasons_and_remedies(
+        evidence.cluster,
+        topic,
+        Trouble::UnderMinIsr,
+        missing,
+    ));
     Some(if event.is_connected {
         finding.with(Severity::Problem)
     } else {

@@ -53,6 +53,7 @@ impl Subject<'_> {
             observed,
             change: change.to_owned(),
             age_ms: 0,
+            parts: Default::default(),
         }
     }
 

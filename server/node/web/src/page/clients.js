@@ -46,7 +46,7 @@ function findingView(row) {
   const parts = [['Who', row.who], ['Observed', row.observed], ['Change', row.change]];
   return h('article', {class: `finding is-${row.severity}`},
     h('h4', null, row.severity === 'note' && 'Note: ', row.title, h('span', {class: 'small quiet'}, aboutLinks(row), row.age_ms >= 1000 && ` · ${agoText(row.age_ms)}`)),
-    row.who && h('dl', null, parts.flatMap(([label, text]) => [h('dt', null, label), h('dd', null, named(text))])));
+    row.who && h('dl', null, parts.flatMap(([label, text]) => [h('dt', null, label), h('dd', null, text.split('\n').map(line => h('div', null, named(line))))])));
 }
 
 /** What the doctor says of a group in a partition. */

@@ -16,9 +16,11 @@ function replicaItem(replica, leader) {
     : h('span', {class: 'offsets'},
       h('span', null, h('abbr', {title: 'log end offset'}, 'LEO'), ' ', h('b', null, numberText(replica.log_end_offset))),
       h('span', null, h('abbr', {title: 'high watermark'}, 'HW'), ' ', h('b', null, numberText(replica.high_watermark))));
-  const isWell = replica.in_sync && !replica.error;
+  const {status} = replica;
+  const isWell = replica.in_sync && !replica.error && !status?.reason;
+  const why = status && !isWell && note(status.behind > 0 && `${numberText(status.behind)} behind, `, named(status.state));
   return h('li', {class: `replica${isWell ? leads ? ' leads' : '' : ' out'}`},
-    h('strong', null, `Broker ${replica.id} `, replicaState(replica, leads)), offsets);
+    h('strong', null, `Broker ${replica.id} `, replicaState(replica, leads)), offsets, why);
 }
 
 const partitionColumns = [
@@ -26,6 +28,7 @@ const partitionColumns = [
   ['Leader', row => row.leader === null ? badge('bad', '✕', 'none') : [brokerLink(row.leader), note(`epoch ${row.leader_epoch}`)], 'whole'],
   ['ISR', row => [
     h('span', {class: 'number'}, row.isr.join(', ') || 'empty'),
+    row.min_insync_replicas ? note(`at least ${row.min_insync_replicas}`) : null,
     row.out_of_sync.length ? note(`out of sync: ${row.out_of_sync.join(', ')}`) : null,
     row.eligible_leader_replicas.length ? note(`eligible to lead: ${row.eligible_leader_replicas.join(', ')}`) : null]],
   ['Replicas: log end offset (LEO) and high watermark (HW)', row => h('ul', {class: 'replicas'}, row.replicas.map(replica => replicaItem(replica, row.leader))), 'wide'],

@@ -1,27 +1,69 @@
 //! The doctor's requests. It asks each address once and all at the same time, so a broker that hangs costs one timeout.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use highwater_cluster_client::admin::{Direct, KafkaError, requests};
 use highwater_diagnosis::text::quoted;
-use highwater_diagnosis::{Query, transport};
+use highwater_diagnosis::{Query, Report, transport};
 use highwater_doctor::{Scope, follow_up};
-use kafka_protocol::messages::ListGroupsRequest;
+use highwater_host::clock;
+use kafka_protocol::messages::{DescribeClusterResponse, ListGroupsRequest};
+use tokio::time::timeout;
 
 use super::survey::{Answer, Survey, cluster_of};
 
 /// The first version of DescribeCluster that lists fenced brokers.
-const FENCED_FROM: i16 = 2;
+pub(crate) const FENCED_FROM: i16 = 2;
+
+/// A broker that hangs makes a survey long, and says nothing of the distance.
+const MAX_PATIENCE: Duration = Duration::from_secs(8);
+
+/// How long to wait for a fenced broker, which has often hung, if another has answered in the time `took`.
+pub(crate) fn patience_with_fenced(took: Duration) -> Duration {
+    (took * 2).max(Duration::from_secs(1))
+}
 
 /// The reports of all brokers, with the records at which groups stand, and the connections that have answered.
 pub(super) async fn survey(bootstrap: Vec<Direct>, scope: &Scope) -> (Survey, Vec<Direct>) {
+    let (began, settings) = (clock::now(), bootstrap.first().map(Direct::another));
     let (answers, connections) = everywhere(bootstrap, &scope.query()).await;
     let mut survey = Survey::of(&answers);
+    if let (Some(cluster), Some(settings)) = (cluster_of(&answers), settings) {
+        let patience = patience_with_fenced(began.elapsed()).min(MAX_PATIENCE);
+        let fenced = of_fenced(&survey, cluster, &settings, patience).await;
+        if let Some(first) = survey.reports.first_mut() {
+            first.fenced = fenced;
+        }
+    }
     if let Some(query) = follow_up(&survey.reports, scope) {
         survey.add_stored(&each(&connections, &query).await);
     }
     (survey, connections)
+}
+
+/// The reports of the fenced brokers that run. They know why their replicas are out of sync.
+async fn of_fenced(
+    survey: &Survey,
+    cluster: &DescribeClusterResponse,
+    settings: &Direct,
+    patience: Duration,
+) -> Vec<Report> {
+    let fenced = cluster.brokers.iter().filter(|broker| {
+        broker.is_fenced
+            && (survey.reports.iter()).all(|report| report.broker != broker.broker_id.0)
+    });
+    let reports = fenced.map(async |broker| {
+        let direct = settings.at(&broker.host, broker.port.try_into().ok()?);
+        let call =
+            direct.call_unwatched(0..=FENCED_FROM, |_| transport::request(&Query::default()));
+        let response = timeout(patience, call).await.ok()?.ok()?;
+        let report = transport::report_of(&response).ok()?;
+        (response.cluster_id == cluster.cluster_id && report.broker == broker.broker_id.0)
+            .then_some(report)
+    });
+    join_all(reports).await.into_iter().flatten().collect()
 }
 
 /// Asks the bootstrap addresses, and then the others that the cluster advertises. Also returns the connections that

@@ -1,10 +1,11 @@
 //! The result for people. Lines are not wrapped, so that a command in one can be copied.
 
 use std::io::{self, Write};
+use std::iter::{once, repeat};
 
 use highwater_diagnosis::text::{counted, duration, quoted};
 
-use highwater_doctor::{Finding, Section, Severity};
+use highwater_doctor::{Finding, Section, Severity, by_cause};
 
 use super::Diagnosis;
 use crate::printable::cell;
@@ -25,7 +26,7 @@ pub(super) fn diagnosis(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Resul
         paragraph(
             &heading,
             &[
-                ("Observed:", &missing.observed),
+                ("Observed:", &cell(&missing.observed)),
                 ("Change:", missing.change),
             ],
             out,
@@ -43,7 +44,7 @@ pub(super) fn diagnosis(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Resul
 }
 
 fn findings(all: &[Finding], out: &mut dyn Write) -> io::Result<()> {
-    all.iter().try_for_each(|finding| {
+    by_cause(all).iter().try_for_each(|finding| {
         let rows = [
             ("Who:", &*finding.who),
             ("Observed:", &finding.observed),
@@ -56,7 +57,9 @@ fn findings(all: &[Finding], out: &mut dyn Write) -> io::Result<()> {
 fn paragraph(heading: &str, rows: &[(&str, &str)], out: &mut dyn Write) -> io::Result<()> {
     writeln!(out, "{}", cell(heading))?;
     for (label, text) in rows {
-        writeln!(out, "  {label:9} {}", cell(text))?;
+        for (label, line) in once(*label).chain(repeat("")).zip(text.split('\n')) {
+            writeln!(out, "  {label:9} {}", cell(line))?;
+        }
     }
     writeln!(out)
 }
@@ -83,11 +86,11 @@ fn heading(finding: &Finding) -> String {
 }
 
 fn summary(diagnosis: &Diagnosis) -> String {
-    let findings = diagnosis.findings.iter();
-    let notes = findings
+    let findings = by_cause(&diagnosis.findings);
+    let notes = (findings.iter())
         .filter(|it| it.severity != Severity::Problem)
         .count();
-    let mut problems = match (diagnosis.findings.len() - notes, notes) {
+    let mut problems = match (findings.len() - notes, notes) {
         (0, 0) if diagnosis.has_noted_problem => "only the following".to_owned(),
         (0, 0) if !diagnosis.is_complete() || !diagnosis.is_thorough => {
             "nothing, but could not look everywhere".to_owned()
@@ -106,7 +109,7 @@ fn summary(diagnosis: &Diagnosis) -> String {
     if !diagnosis.other_findings.is_empty() {
         problems += &format!(
             ", besides {}",
-            counted(diagnosis.other_findings.len(), "other finding")
+            counted(by_cause(&diagnosis.other_findings).len(), "other finding")
         );
     }
     match (diagnosis.asked.len(), diagnosis.not_asked.len()) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use highwater_cluster_client::admin::KafkaError;
+use highwater_diagnosis::text::{printable, quoted};
 use highwater_diagnosis::{About, Report, transport};
 use highwater_doctor::{Cause, Finding, Severity, Symptom};
 use kafka_protocol::messages::DescribeClusterResponse;
@@ -91,6 +92,14 @@ impl Survey {
             }
         }
         outcomes.retain(|address, _| brokers.iter().all(|broker| address_of(broker) != *address));
+        let foreign = Vec::from_iter(answers.iter().filter(|answer| {
+            let is_foreign = (cluster.zip(answer.response.as_ref().ok()))
+                .is_some_and(|(cluster, own)| is_another(cluster, own));
+            is_foreign && outcomes.remove(&*answer.address).is_some()
+        }));
+        if !foreign.is_empty() {
+            survey.findings.push(several_clusters(answers, &foreign));
+        }
         for (address, outcome) in outcomes {
             let Err((observed, change)) = outcome else {
                 continue;
@@ -147,7 +156,7 @@ fn report_in(
     let response = answer.response.as_ref();
     let response =
         response.map_err(|error| (error.message.clone(), remedy(error, cluster.is_some())))?;
-    if cluster.is_some_and(|cluster| cluster.cluster_id != response.cluster_id) {
+    if cluster.is_some_and(|cluster| is_another(cluster, response)) {
         return Err((
             "a broker of another cluster answers there".to_owned(),
             CHECK_ADVERTISED,
@@ -188,13 +197,58 @@ fn wrongly_advertised(broker: &DescribeClusterBroker, reached: &str, failure: &s
         who: format!("clients of broker {} on this machine", broker.broker_id.0),
         observed: format!(
             "This command reached {reached}, which advertises {}, but {}.",
-            address_of(broker),
-            failure.trim_end_matches('.')
+            printable(&address_of(broker)),
+            printable(failure.trim_end_matches('.'))
         ),
         change: format!(
             "Set the broker's advertised.listeners to an address that its clients can reach, such as {reached}."
         ),
         age_ms: 0,
+        parts: Default::default(),
+    }
+}
+
+/// Clusters in containers may all have the default id, so one also counts as another if it has none of the brokers.
+fn is_another(cluster: &DescribeClusterResponse, response: &DescribeClusterResponse) -> bool {
+    let is_known = |broker: &DescribeClusterBroker| {
+        (cluster.brokers.iter()).any(|known| known.broker_id == broker.broker_id)
+    };
+    let shares_none = !cluster.brokers.is_empty()
+        && !response.brokers.is_empty()
+        && !response.brokers.iter().any(is_known);
+    cluster.cluster_id != response.cluster_id || shares_none
+}
+
+/// `foreign` are the bootstrap addresses that lead elsewhere than the first of `answers`.
+fn several_clusters(answers: &[Answer], foreign: &[&Answer]) -> Finding {
+    let first = answers.iter().find(|answer| answer.response.is_ok());
+    let places = first
+        .into_iter()
+        .chain(foreign.iter().copied())
+        .filter_map(|answer| {
+            let response = answer.response.as_ref().ok()?;
+            let ids = Vec::from_iter(response.brokers.iter().map(|broker| broker.broker_id.0));
+            Some(format!(
+                "{} is in the cluster {} with the brokers {ids:?}",
+                answer.address,
+                quoted(&response.cluster_id)
+            ))
+        });
+    Finding {
+        severity: Severity::Problem,
+        symptom: Symptom::NoRecords,
+        cause: Cause::SeveralClusters,
+        about: About::default(),
+        who: "clients with these bootstrap addresses".to_owned(),
+        observed: format!(
+            "{}. A client uses whichever answers first, and does not see the records of the others. Only the first was examined.",
+            Vec::from_iter(places).join("; ")
+        ),
+        change: "List the brokers of one cluster. Nodes that are meant to be one need the same controller.quorum.voters \
+                 and the same cluster id from their first start."
+            .to_owned(),
+        age_ms: 0,
+        parts: Default::default(),
     }
 }
 
@@ -239,6 +293,25 @@ mod tests {
         assert!(
             survey.findings.is_empty() && survey.not_asked.is_empty() && survey.notes.is_empty()
         );
+    }
+
+    #[test]
+    fn bootstrap_addresses_of_different_clusters_are_a_problem() {
+        let mut same_id = answer("b:1", "c", Some(7));
+        same_id.response.as_mut().unwrap().brokers =
+            vec![DescribeClusterBroker::default().with_broker_id(7.into())];
+        for other in [answer("b:1", "other", Some(1)), same_id] {
+            let survey = Survey::of(&[
+                answer("a:1", "c", Some(1)),
+                answer("a:2", "c", Some(2)),
+                other,
+            ]);
+            assert_eq!(
+                (survey.findings[0].cause, survey.reports.len()),
+                (Cause::SeveralClusters, 2)
+            );
+            assert!(survey.findings[0].observed.contains("b:1 is in") && survey.notes.is_empty());
+        }
     }
 
     #[test]

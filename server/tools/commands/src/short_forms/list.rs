@@ -1,7 +1,7 @@
 //! The names, descriptions and examples of the short commands.
 
 use super::ShortForm;
-use crate::{console_consumer, console_producer, doctor, groups, schemas_tool, topics};
+use crate::{console_consumer, console_producer, doctor, groups, replicas, schemas_tool, topics};
 
 /// All short forms, in the order of `highwater --help`.
 pub const SHORT_FORMS: &[ShortForm] = &[
@@ -36,6 +36,11 @@ pub const SHORT_FORMS: &[ShortForm] = &[
             "highwater doctor --group billing",
             "highwater doctor --topic orders --json",
         ],
+    ),
+    ShortForm::of::<replicas::ReplicasArguments>(
+        "replicas",
+        "Show where each replica is, and why it is behind",
+        &["highwater replicas", "highwater replicas orders --watch"],
     ),
     ShortForm::of::<topics::short::List>(
         "topics list",

@@ -13,6 +13,7 @@ use crate::api::cluster_nodes::nodes;
 use crate::api::coordinator_answer::text;
 use crate::api::refusal::{Refusal, refused_with};
 use crate::diagnosis::Reporter;
+use crate::diagnosis::replicas::most_listed;
 use crate::node::ClusterPart;
 
 /// From this version on the request names the type of endpoint that it wants.
@@ -25,6 +26,8 @@ const CONTROLLER_ENDPOINT: i8 = 2;
 const REPORT_BYTES: usize = 2 << 20;
 /// What the outages of one topic take.
 const OUTAGE_BYTES: usize = 2 << 10;
+/// What the replicas of one partition take.
+const PARTITION_BYTES: usize = 512;
 
 pub(super) async fn handle(
     (part, reporter): (&ClusterPart, Reporter<'_>),
@@ -65,6 +68,9 @@ pub(super) async fn handle(
         draft.add(topics.map_or(REPORT_BYTES, |topics| {
             REPORT_BYTES.min(topics.len() * OUTAGE_BYTES)
         }))?;
+        if let Some(selection) = &query.replicas {
+            draft.add(most_listed(&image, Some(selection)) * PARTITION_BYTES)?;
+        }
         transport::attach(&reporter.report(ctx, &query).await, &mut response)
             .map_err(|error| Refusal::new(ResponseError::UnknownServerError, error.to_string()))?;
     }

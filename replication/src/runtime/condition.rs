@@ -1,0 +1,30 @@
+//! Where a replica is and what holds it back, for an operator. Reading it waits for no disk.
+
+use std::path::PathBuf;
+
+use highwater_storage::BrokerId;
+
+/// What keeps a replica from appending or fetching. The texts are errors.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Obstacle {
+    /// In this log directory.
+    NoSpace(PathBuf),
+    DiskHangs(PathBuf),
+    LogFailed(String),
+    /// The log could not be opened.
+    LogUnavailable(String),
+    AppendFails(String),
+    FetchFails(String),
+}
+
+/// The state of one replica on this broker.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Condition {
+    pub log_end_offset: Option<i64>,
+    pub high_watermark: Option<i64>,
+    pub obstacle: Option<Obstacle>,
+    /// The rate of the throttle that names this replica in its role, in bytes a second.
+    pub throttle: Option<i64>,
+    /// For a leader, the log ends of the followers that have fetched.
+    pub follower_ends: Vec<(BrokerId, i64)>,
+}

@@ -1,0 +1,197 @@
+//! Gathers the state of partitions from the metadata and from this broker's replicas.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use highwater_controller::replication_defaults;
+use highwater_diagnosis::replicas::{
+    Absent, Disk, Hindrance, HindranceKind, OwnReplica, PartitionState, Replicas, Selection,
+};
+use highwater_diagnosis::text::clip;
+use highwater_replication::cluster::topic_rules::TopicRules;
+use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage};
+use highwater_replication::runtime::condition::{Condition, Obstacle};
+use highwater_storage::BrokerId;
+
+use crate::node::Broker;
+
+/// The partitions that a report lists of a selection, and without one.
+const MAX_SELECTED: usize = 50_000;
+const MAX_UNHEALTHY: usize = 4096;
+
+/// The most partitions that a report for `selection` has.
+pub(crate) fn most_listed(image: &ClusterImage, selection: Option<&Selection>) -> usize {
+    let Some(selection) = selection else {
+        return image.partition_count().min(MAX_UNHEALTHY);
+    };
+    let count = match &selection.topic {
+        Some(name) => image.topic(name).map_or(0, |topic| topic.partitions.len()),
+        None => image.partition_count(),
+    };
+    let range = selection.partitions.as_ref();
+    count.min(range.map_or(MAX_SELECTED, |range| range.len().min(MAX_SELECTED)))
+}
+
+fn absent(partition: &PartitionImage) -> impl Iterator<Item = BrokerId> {
+    (partition.replicas.iter().copied()).filter(|id| !partition.isr.contains(id))
+}
+
+/// The brokers that have replicas and are not active.
+fn away(image: &ClusterImage) -> BTreeSet<i32> {
+    let partitions = image.topics().flat_map(|topic| &topic.partitions);
+    let brokers = BTreeSet::from_iter(partitions.flat_map(|partition| &partition.replicas));
+    let away = brokers.into_iter().filter(|id| !image.is_active(**id));
+    away.map(|id| id.0).collect()
+}
+
+/// Shows the broker's watch what is out of sync now.
+pub(crate) fn sample(broker: &Broker) {
+    let (image, own) = (broker.image(), broker.controller.broker_id());
+    let mut all = Vec::new();
+    for topic in image.topics() {
+        let partitions = (0..).zip(&topic.partitions);
+        for (number, partition) in
+            partitions.filter(|(_, each)| each.isr.len() < each.replicas.len())
+        {
+            let led = (partition.leader == Some(own))
+                .then(|| broker.replicas.condition(topic.id, number))
+                .flatten();
+            all.extend(absent(partition).map(|id| Absent {
+                key: (topic.id.0.as_u128(), number, id.0),
+                led_in: (led.is_some() && image.is_active(id)).then_some(partition.leader_epoch.0),
+                lag: led.as_ref().and_then(|led| {
+                    let (_, end) = led.follower_ends.iter().find(|(each, _)| *each == id)?;
+                    Some(led.log_end_offset? - end)
+                }),
+            }));
+        }
+    }
+    let (away, now_ms) = (away(&image), broker.replicas.context().now_ms());
+    (broker.replica_watch.lock()).sample(&all, away.into_iter(), now_ms);
+}
+
+/// The selected partitions, or else those that are not healthy.
+pub(super) fn report(broker: &Broker, selection: Option<&Selection>) -> Replicas {
+    let (image, defaults) = (
+        broker.image(),
+        replication_defaults(&broker.config.current()),
+    );
+    let topics = match selection.and_then(|selection| selection.topic.as_ref()) {
+        Some(name) => Vec::from_iter(image.topic(name)),
+        None => Vec::from_iter(image.topics()),
+    };
+    let range = selection.and_then(|selection| selection.partitions.clone());
+    let range = range.unwrap_or(0..i32::MAX);
+    let room = most_listed(&image, selection);
+    let (mut listed, mut found) = (Vec::new(), 0);
+    let keep_worst = |listed: &mut Vec<(&str, PartitionState)>| {
+        listed.sort_by_cached_key(|(_, state)| (state.leader.is_some(), state.is_healthy()));
+        listed.truncate(room);
+    };
+    for topic in topics {
+        let rules = TopicRules::of(&image, topic, &defaults);
+        let partitions = (0..).zip(&topic.partitions);
+        for (number, partition) in partitions.filter(|(number, _)| range.contains(number)) {
+            let state = state_of(broker, (topic, number, partition), &rules);
+            if selection.is_some() || !state.is_healthy() {
+                found += 1;
+                listed.push((&*topic.name, state));
+            }
+            if listed.len() > 2 * room {
+                keep_worst(&mut listed);
+            }
+        }
+    }
+    if found > room {
+        keep_worst(&mut listed);
+    }
+    let mut topics = BTreeMap::<_, Vec<_>>::new();
+    for (topic, state) in listed {
+        topics.entry(topic).or_default().push(state);
+    }
+    let now_ms = broker.replicas.context().now_ms();
+    let away_ms = |id| (id, broker.replica_watch.lock().away_ms(id, now_ms));
+    let disks = broker.replicas.logs().spaces();
+    let disks = disks.map(|(path, total_bytes, usable_bytes)| Disk {
+        directory: path.display().to_string(),
+        total_bytes,
+        usable_bytes,
+    });
+    Replicas {
+        metadata_offset: image.offset(),
+        topics: (topics
+            .into_iter()
+            .map(|(name, states)| (name.to_owned(), states)))
+        .collect(),
+        is_partial: found > room,
+        away_ms: away(&image).into_iter().map(away_ms).collect(),
+        disks: disks.collect(),
+    }
+}
+
+fn state_of(
+    broker: &Broker,
+    (topic, number, partition): (&TopicImage, i32, &PartitionImage),
+    rules: &TopicRules,
+) -> PartitionState {
+    let ids = |ids: &[BrokerId]| Vec::from_iter(ids.iter().map(|id| id.0));
+    let observers = partition
+        .replicas
+        .iter()
+        .filter(|id| rules.is_observer(**id));
+    let mut state = PartitionState {
+        number,
+        leader: partition.leader.map(|id| id.0),
+        epoch: partition.leader_epoch.0,
+        min_isr: Some(rules.min_isr_of(partition)),
+        replicas: ids(&partition.replicas),
+        isr: ids(&partition.isr),
+        adding: ids(&partition.adding_replicas),
+        removing: ids(&partition.removing_replicas),
+        observers: observers.map(|id| id.0).collect(),
+        eligible: ids(&partition.eligible_leader_replicas),
+        last_known: ids(&partition.last_known_elr),
+        absent_ms: BTreeMap::new(),
+        own: broker.replicas.condition(topic.id, number).map(own_replica),
+    };
+    for BrokerId(id) in absent(partition) {
+        let key = (topic.id.0.as_u128(), number, id);
+        let (watch, now_ms) = (
+            broker.replica_watch.lock(),
+            broker.replicas.context().now_ms(),
+        );
+        state.absent_ms.insert(id, watch.absent_ms(&key, now_ms));
+        if let (Some(own), Some(lag)) =
+            (&mut state.own, watch.earlier_lag(&key, state.epoch, now_ms))
+        {
+            own.earlier_lags.insert(id, lag);
+        }
+    }
+    state
+}
+
+fn own_replica(condition: Condition) -> OwnReplica {
+    let follower_ends = condition.follower_ends.into_iter();
+    OwnReplica {
+        log_end: condition.log_end_offset,
+        high_watermark: condition.high_watermark,
+        hindrance: condition.obstacle.map(hindrance),
+        throttle: condition.throttle,
+        follower_ends: follower_ends.map(|(id, end)| (id.0, end)).collect(),
+        earlier_lags: BTreeMap::new(),
+    }
+}
+
+fn hindrance(obstacle: Obstacle) -> Hindrance {
+    let (kind, detail) = match obstacle {
+        Obstacle::NoSpace(path) => (HindranceKind::NoSpace, path.display().to_string()),
+        Obstacle::DiskHangs(path) => (HindranceKind::DiskHangs, path.display().to_string()),
+        Obstacle::LogFailed(error) => (HindranceKind::LogFailed, error),
+        Obstacle::LogUnavailable(error) => (HindranceKind::LogUnavailable, error),
+        Obstacle::AppendFails(error) => (HindranceKind::AppendFails, error),
+        Obstacle::FetchFails(error) => (HindranceKind::FetchFails, error),
+    };
+    Hindrance {
+        kind,
+        detail: clip(&detail),
+    }
+}

@@ -1,0 +1,101 @@
+//! What will stop a broker unless somebody acts: a certificate that ends, and a disk that fills. Only what has
+//! happened is a problem.
+
+use std::collections::BTreeSet;
+
+use highwater_diagnosis::text::{counted, duration};
+use highwater_diagnosis::{About, Report};
+
+use crate::finding::Part;
+use crate::words::listed;
+use crate::{Cause, Finding, Severity, Symptom};
+
+const DAY_MS: u64 = 86_400_000;
+/// As the broker's log and the shipped alerts.
+const WARNING_MS: i64 = 30 * DAY_MS as i64;
+const FREE_PERCENT: u64 = 10;
+
+pub(crate) fn findings(reports: &[Report]) -> impl Iterator<Item = Finding> {
+    [
+        certificates(reports, true),
+        certificates(reports, false),
+        disks(reports),
+    ]
+    .into_iter()
+    .flatten()
+}
+
+fn certificates(reports: &[Report], has_expired: bool) -> Option<Finding> {
+    let all = (reports.iter())
+        .flat_map(|report| report.certificates.iter().map(|each| (report.broker, each)));
+    let ending =
+        all.filter(|(_, each)| each.left_ms < WARNING_MS && (each.left_ms < 0) == has_expired);
+    let (_, first) = ending.clone().min_by_key(|(_, each)| each.left_ms)?;
+    let span = match first.left_ms.unsigned_abs() {
+        ms if ms >= 2 * DAY_MS => counted(ms / DAY_MS, "day"),
+        ms => duration(ms),
+    };
+    let (severity, when) = match has_expired {
+        true => (Severity::Problem, format!("expired {span} ago")),
+        false => (Severity::Fact, format!("expires in {span}")),
+    };
+    let others = BTreeSet::from_iter(ending.clone().map(|(_, each)| &each.subject)).len() - 1;
+    let others = match others {
+        0 => String::new(),
+        count => format!(", the first of {}", count + 1),
+    };
+    let places =
+        ending.map(|(broker, each)| format!("broker {broker} at listener {}", each.listener));
+    let sentences = vec![
+        (
+            Part::Subject,
+            format!("The certificate of {} {when}{others}.", first.subject),
+        ),
+        (
+            Part::Remedy,
+            "Renew it, in the key stores or trust stores that have it.".to_owned(),
+        ),
+    ];
+    let who = format!("the clients of {}", listed(places));
+    let finding = Finding::of_parts(
+        Symptom::NoConnection,
+        Cause::CertificateExpiry,
+        About::default(),
+        who,
+        sentences,
+    );
+    Some(finding.with(severity))
+}
+
+fn disks(reports: &[Report]) -> Option<Finding> {
+    let all = reports.iter().flat_map(|report| {
+        let disks = report.replicas.iter().flat_map(|replicas| &replicas.disks);
+        disks.filter_map(|disk| {
+            let percent = disk
+                .usable_bytes
+                .saturating_mul(100)
+                .checked_div(disk.total_bytes)?;
+            (percent < FREE_PERCENT).then(|| {
+                let (directory, mib) = (&disk.directory, disk.usable_bytes >> 20);
+                format!(
+                    "{directory} on broker {} ({percent} %, {mib} MiB)",
+                    report.broker
+                )
+            })
+        })
+    });
+    let low = Some(listed(all)).filter(|low| !low.is_empty())?;
+    let sentences = vec![(
+        Part::Subject,
+        format!("Little disk space is left in {low}."),
+    )];
+    let who = "all producers".to_owned();
+    let finding = Finding::of_parts(
+        Symptom::WritesFail,
+        Cause::DiskAlmostFull,
+        About::default(),
+        who,
+        sentences,
+    );
+    Some(finding.with(Severity::Fact))
+}

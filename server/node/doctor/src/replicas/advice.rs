@@ -1,0 +1,209 @@
+//! What to do about the replicas of a topic. A remedy that gives up a copy or a record is offered only if no running
+//! broker can help.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use highwater_diagnosis::text::shell_word;
+
+use super::{PartitionReplicas, ReplicaReason, ReplicaRole, ReplicaStatus};
+use crate::finding::Part;
+use crate::words::{brokers, ranges};
+
+/// The sentences of a finding.
+pub(crate) type Sentences = Vec<(Part, String)>;
+
+/// A replica that a finding is about.
+pub(crate) type Troubled<'a> = (&'a PartitionReplicas, &'a ReplicaStatus);
+
+/// The replicas that `partitions` lack, or that have a hindrance.
+pub(crate) fn troubled<'a>(partitions: &[&'a PartitionReplicas]) -> Vec<Troubled<'a>> {
+    let all = (partitions.iter()).flat_map(|&partition| {
+        partition
+            .replicas
+            .iter()
+            .map(move |status| (partition, status))
+    });
+    let troubled = all.filter(|(partition, status)| match status.role {
+        ReplicaRole::Adding | ReplicaRole::Observer => false,
+        ReplicaRole::Leader | ReplicaRole::InSync => status.reason.is_some(),
+        // Nothing is wrong with a follower that has nobody to follow.
+        ReplicaRole::OutOfSync | ReplicaRole::Eligible => {
+            status.reason.is_some() || partition.leader.is_some()
+        }
+    });
+    troubled.collect()
+}
+
+/// Why these replicas of `topic` are behind, and what cures each reason.
+pub(crate) fn by_reason(topic: &str, troubled: &[Troubled<'_>]) -> Sentences {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for &(partition, status) in troubled {
+        let reason = status.reason.map(|reason| match reason {
+            ReplicaReason::NoAnswer => ReplicaReason::BrokerDown,
+            other => other,
+        });
+        groups.entry(reason).or_default().push((partition, status));
+    }
+    let mut sentences = Sentences::new();
+    for (reason, group) in groups {
+        // One replica stands for the others of its broker.
+        let whys = BTreeMap::from_iter(
+            group
+                .iter()
+                .rev()
+                .map(|(_, status)| (status.broker, &status.more.why)),
+        );
+        let these = brokers(whys.keys());
+        match reason {
+            None => sentences.push((Part::Reason, format!("Running, but not in sync: {these}."))),
+            Some(ReplicaReason::BrokerDown) => {
+                sentences.push((Part::Reason, format!("Missing: {these}.")))
+            }
+            Some(_) => {
+                let whys = whys
+                    .iter()
+                    .map(|(id, why)| format!("The replica on broker {id}: {why}."));
+                sentences.extend(whys.map(|why| (Part::Reason, why)));
+            }
+        }
+        sentences.extend(remedy(topic, reason, &these, &group));
+    }
+    sentences
+}
+
+fn remedy(
+    topic: &str,
+    reason: Option<ReplicaReason>,
+    these: &str,
+    group: &[Troubled<'_>],
+) -> Sentences {
+    use ReplicaReason::*;
+    let leaders = brokers(&BTreeSet::from_iter(
+        group.iter().filter_map(|(partition, _)| partition.leader),
+    ));
+    let text = match reason {
+        Some(BrokerDown | NoAnswer) => {
+            format!("Start {these}, with the same log directories. Restart a broker that hangs.")
+        }
+        Some(Fenced) => format!(
+            "Unless it is restarting, check the network between {these} and the controllers."
+        ),
+        Some(NoSpace) => format!(
+            "Free disk space on {these}: delete a topic or records, lower a retention, or enlarge the disk."
+        ),
+        Some(DiskHangs) => format!("Check the disks of {these}."),
+        Some(LogFailed) => format!(
+            "Mend the disks, and restart {these}, one at a time: a log that has failed stays offline until then."
+        ),
+        Some(LogUnavailable) => format!("Restore the log directories, and restart {these}."),
+        Some(AppendFails) => format!("Read the errors logged by {these}."),
+        Some(FetchFails) if !leaders.is_empty() => format!(
+            "Check the network from {these} to {leaders}, and the advertised.listeners of {leaders} for inter.broker.listener.name."
+        ),
+        Some(Throttled) => return lift_throttle(topic, group),
+        Some(CatchingUp) => format!("Wait for {these} to catch up."),
+        Some(Stalled | FetchFails) | None => {
+            format!(
+                "If this lasts, read the errors logged by {these}, and check the disks and the network there."
+            )
+        }
+    };
+    vec![(Part::Remedy, text)]
+}
+
+fn lift_throttle(topic: &str, group: &[Troubled<'_>]) -> Sentences {
+    let at_follower = group.iter().any(|(_, status)| status.more.is_throttled);
+    let mut replicas = group.iter().flat_map(|(partition, _)| &partition.replicas);
+    let at_leader =
+        replicas.any(|status| status.role == ReplicaRole::Leader && status.more.is_throttled);
+    let keys = [(at_leader, "leader"), (at_follower, "follower")].into_iter();
+    let keys = keys
+        .filter(|(is_set, _)| *is_set)
+        .map(|(_, side)| format!("{side}.replication.throttled.replicas"));
+    let command = format!(
+        "highwater configs --bootstrap-server HOST:PORT --alter --topic {} --delete-config {}",
+        shell_word(topic),
+        Vec::from_iter(keys).join(",")
+    );
+    vec![
+        (
+            Part::Throttle,
+            "Unless a reassignment needs the throttle, this removes it:".to_owned(),
+        ),
+        (Part::ThrottleCommand, command),
+    ]
+}
+
+/// The ways to let writes through without waiting for the replicas, in `partitions` that are below their minimum.
+pub(crate) fn below_minimum(partitions: &[&PartitionReplicas]) -> Sentences {
+    let mut sentences = Sentences::new();
+    let cut_off = partitions
+        .iter()
+        .filter(|partition| has_successors(partition));
+    let cut_off = BTreeSet::from_iter(cut_off.filter_map(|partition| partition.leader));
+    // If several leaders are out of reach, the fault is hardly theirs, and the cluster cannot spare them.
+    if let [leader] = Vec::from_iter(cut_off)[..] {
+        let text = format!(
+            "Or stop broker {leader}, so that a follower with all committed records leads. That loses only what was \
+             written with acks=1 or acks=0 since the followers fell behind."
+        );
+        sentences.push((Part::Remedy, text));
+    }
+    if partitions.iter().any(|partition| lacks_brokers(partition)) {
+        let text =
+            "Lowering the topic's min.insync.replicas also lets writes through, with fewer copies.";
+        sentences.push((Part::Remedy, text.to_owned()));
+    }
+    sentences
+}
+
+/// Whether the followers that cannot fetch from the leader would be enough without it.
+fn has_successors(partition: &PartitionReplicas) -> bool {
+    let followers = partition.replicas.iter().filter(|status| {
+        matches!(status.role, ReplicaRole::OutOfSync | ReplicaRole::Eligible)
+            && status.reason == Some(ReplicaReason::FetchFails)
+    });
+    (followers.clone()).any(|status| status.role == ReplicaRole::Eligible)
+        && Some(followers.count()) >= partition.min_insync_replicas
+}
+
+/// Whether the leader could take writes, but too few brokers answer to meet the minimum.
+fn lacks_brokers(partition: &PartitionReplicas) -> bool {
+    let mut replicas = partition.replicas.iter();
+    let running = (replicas.clone())
+        .filter(|status| status.answers() && status.role != ReplicaRole::Observer);
+    Some(running.count()) < partition.min_insync_replicas
+        && replicas.any(|status| status.role == ReplicaRole::Leader && status.reason.is_none())
+}
+
+/// Whether only an unclean election can give `partition` a leader while its other brokers stay away.
+pub(crate) fn needs_election(partition: &PartitionReplicas) -> bool {
+    let mut running = (partition.replicas.iter())
+        .filter(|status| status.answers() && status.role != ReplicaRole::Observer);
+    let has_complete_log = |status: &ReplicaStatus| match status.reason {
+        Some(ReplicaReason::LogUnavailable) => false,
+        Some(ReplicaReason::LogFailed | ReplicaReason::DiskHangs) if status.more.is_last_known => {
+            true
+        }
+        _ => matches!(status.role, ReplicaRole::InSync | ReplicaRole::Eligible),
+    };
+    running.clone().next().is_some() && !running.any(has_complete_log)
+}
+
+/// The unclean election of exactly these partitions.
+pub(crate) fn election(topic: &str, numbers: &[i32]) -> Sentences {
+    if numbers.is_empty() {
+        return Sentences::new();
+    }
+    let offer = "If those logs are lost for good, this elects the most complete running replica. It loses the \
+                 acknowledged records that this replica lacks, which may be all:";
+    let command = format!(
+        "highwater leader-election --bootstrap-server HOST:PORT --election-type unclean --topic {} --partition {}",
+        shell_word(topic),
+        ranges(numbers)
+    );
+    vec![
+        (Part::Election, offer.to_owned()),
+        (Part::ElectionCommand, command),
+    ]
+}

@@ -1,0 +1,158 @@
+//! Asks all brokers at the same time, and waits only for those that can still add something.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use highwater_cluster_client::admin::{Direct, KafkaError};
+use highwater_diagnosis::replicas::Selection;
+use highwater_diagnosis::{Query, Report, transport};
+use highwater_host::clock;
+use kafka_protocol::messages::DescribeClusterResponse;
+use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
+use serde::Serialize;
+use tokio::time::timeout_at;
+
+use super::standard;
+use crate::doctor::{FENCED_FROM, patience_with_fenced};
+
+/// A broker that is not fenced, and has given no report.
+#[derive(Debug, Serialize)]
+pub(super) struct NoAnswer {
+    pub(super) broker: i32,
+    pub(super) address: String,
+    pub(super) error: String,
+}
+
+pub(super) struct Asker {
+    /// By address. Those of all brokers that were ever listed stay, so that a watch outlives its bootstrap broker.
+    connections: BTreeMap<String, Arc<Direct>>,
+    topic: Option<String>,
+    timeout: Duration,
+}
+
+type Answer = Result<(DescribeClusterResponse, Report), KafkaError>;
+
+impl Asker {
+    pub(super) fn new(bootstrap: Vec<Direct>, topic: Option<String>, timeout: Duration) -> Self {
+        let connections = bootstrap
+            .into_iter()
+            .map(|direct| (direct.address().to_owned(), Arc::new(direct)));
+        Self {
+            connections: connections.collect(),
+            topic,
+            timeout,
+        }
+    }
+
+    /// One report of each broker that answers in time.
+    pub(super) async fn all(&mut self) -> Result<(Vec<Report>, Vec<NoAnswer>)> {
+        let (began, topic) = (clock::now(), self.topic.clone());
+        let ask = |direct| with_connection(direct, topic.as_deref());
+        let mut asked = FuturesUnordered::from_iter(self.connections.values().cloned().map(ask));
+        let mut reports = BTreeMap::new();
+        // For the addresses that have answered or failed, why a broker that advertises one has no report.
+        let mut failures = BTreeMap::new();
+        // The id of the cluster that has answered first, and after how long.
+        let mut first = None;
+        // By id, with the address and whether it is fenced.
+        let mut brokers = BTreeMap::<i32, (String, bool)>::new();
+        loop {
+            let awaited = brokers.iter().filter(|(id, (address, _))| {
+                !reports.contains_key(*id) && !failures.contains_key(address)
+            });
+            let wait = match (&first, awaited.map(|(_, (_, is_fenced))| *is_fenced).min()) {
+                (None, _) => self.timeout,
+                (Some(_), None) => break,
+                // The others may be as far away as the first.
+                (Some((_, took)), Some(false)) => self.timeout.max(*took * 3),
+                (Some((_, took)), Some(true)) => *took + patience_with_fenced(*took),
+            };
+            let Ok(Some((answer, direct))) = timeout_at(began + wait, asked.next()).await else {
+                break;
+            };
+            let failure = match answer {
+                Err(error) => error.message,
+                Ok((response, report)) => {
+                    let (id, _) =
+                        first.get_or_insert((response.cluster_id.clone(), began.elapsed()));
+                    if *id == response.cluster_id {
+                        for broker in &response.brokers {
+                            let Some(other) = connection_to(&direct, broker) else {
+                                continue;
+                            };
+                            let (id, address) = (broker.broker_id.0, other.address().to_owned());
+                            brokers.insert(id, (address.clone(), broker.is_fenced));
+                            if id != report.broker && !self.connections.contains_key(&address) {
+                                let other =
+                                    self.connections.entry(address).or_insert(Arc::new(other));
+                                asked.push(ask(Arc::clone(other)));
+                            }
+                        }
+                        reports.insert(report.broker, report);
+                    }
+                    "another broker answers there".to_owned()
+                }
+            };
+            failures.insert(direct.address().to_owned(), failure);
+        }
+        if reports.is_empty() {
+            let causes = Vec::from_iter(failures.into_values()).join("; ");
+            match causes.as_str() {
+                "" => bail!(
+                    "No broker has answered within {} ms (--timeout-ms).",
+                    self.timeout.as_millis()
+                ),
+                causes => bail!("No broker has answered: {causes}"),
+            }
+        }
+        brokers.retain(|id, (_, is_fenced)| !*is_fenced && !reports.contains_key(id));
+        let silent = brokers.into_iter().map(|(broker, (address, _))| NoAnswer {
+            broker,
+            error: (failures.get(&address).cloned())
+                .unwrap_or_else(|| "no answer in time".to_owned()),
+            address,
+        });
+        let silent = silent.collect();
+        Ok((reports.into_values().collect(), silent))
+    }
+}
+
+fn connection_to(known: &Direct, broker: &DescribeClusterBroker) -> Option<Direct> {
+    Some(known.at(&broker.host, broker.port.try_into().ok()?))
+}
+
+async fn with_connection(direct: Arc<Direct>, topic: Option<&str>) -> (Answer, Arc<Direct>) {
+    (one(&direct, topic).await, direct)
+}
+
+async fn one(direct: &Direct, topic: Option<&str>) -> Answer {
+    let query = Query::of_replicas(Selection {
+        topic: topic.map(str::to_owned),
+        partitions: None,
+    });
+    let request =
+        |version| transport::request(&query).with_include_fenced_brokers(version >= FENCED_FROM);
+    let response = direct.call_unwatched(0..=FENCED_FROM, request).await?;
+    KafkaError::check(response.error_code, response.error_message.as_deref())?;
+    // Apache Kafka sends no report, so only its address tells which broker has answered.
+    let mut report = transport::report_of(&response).unwrap_or_else(|_| {
+        let is_asked = |broker: &&DescribeClusterBroker| {
+            connection_to(direct, broker).is_some_and(|other| other.address() == direct.address())
+        };
+        Report {
+            broker: response
+                .brokers
+                .iter()
+                .find(is_asked)
+                .map_or(-1, |broker| broker.broker_id.0),
+            ..Report::default()
+        }
+    });
+    if report.replicas.is_none() {
+        report.replicas = Some(standard::replicas(direct, report.broker, topic).await?);
+    }
+    Ok((response, report))
+}

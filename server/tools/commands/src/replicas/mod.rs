@@ -1,0 +1,131 @@
+//! `highwater replicas`: where each replica is, and why it is behind.
+
+mod ask;
+mod print;
+mod standard;
+
+use std::io::{IsTerminal, Write};
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use clap::Args;
+use highwater_cluster_client::admin::Direct;
+use highwater_diagnosis::text::{printable, quoted};
+use highwater_doctor::{PartitionReplicas, replicas};
+use serde::Serialize;
+use serde_json::json;
+
+use self::ask::{Asker, NoAnswer};
+use crate::printable::Printable;
+use crate::short_forms::{Connection, ShortCommand};
+
+const CLIENT_ID: &str = "highwater-replicas";
+const WATCH_PAUSE: Duration = Duration::from_secs(1);
+const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
+
+#[derive(Debug, Args)]
+pub(crate) struct ReplicasArguments {
+    /// The topic. Without one, only the partitions that are not healthy are shown
+    #[arg(value_name = "TOPIC")]
+    topic: Option<String>,
+
+    /// Print the result as one JSON object
+    #[arg(long)]
+    json: bool,
+
+    /// Look every second, and print the result again when it has changed
+    #[arg(short, long)]
+    watch: bool,
+
+    /// How long to wait for brokers that do not answer
+    #[arg(long, value_name = "MS", default_value_t = 4000, value_parser = clap::value_parser!(u32).range(1..))]
+    timeout_ms: u32,
+
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// The result. Scripts rely on its JSON.
+#[derive(Debug, Serialize)]
+struct View {
+    partitions: Vec<PartitionReplicas>,
+    /// The healthy partitions that are left out.
+    unlisted_healthy: usize,
+    /// The brokers have more partitions than they report.
+    is_partial: bool,
+    /// The brokers that should have answered.
+    not_asked: Vec<NoAnswer>,
+}
+
+impl ReplicasArguments {
+    async fn look(&self, asker: &mut Asker) -> Result<View> {
+        let (reports, not_asked) = asker.all().await?;
+        let mut partitions = replicas(&reports);
+        let count = partitions.len();
+        match &self.topic {
+            Some(topic) if count == 0 => bail!(
+                "The topic {} does not exist, or you may not describe it.",
+                quoted(topic)
+            ),
+            Some(_) => {}
+            None => partitions.retain(|partition| !partition.is_healthy),
+        }
+        Ok(View {
+            unlisted_healthy: count - partitions.len(),
+            partitions,
+            is_partial: (reports.iter().flat_map(|report| &report.replicas))
+                .any(|listed| listed.is_partial),
+            not_asked,
+        })
+    }
+
+    fn text(&self, view: &View) -> Result<String> {
+        Ok(if self.json {
+            serde_json::to_string(view)? + "\n"
+        } else {
+            print::view(view, self.topic.is_some())
+        })
+    }
+
+    /// An outage is what a watch is for, so no error ends it.
+    async fn keep_looking(&self, asker: &mut Asker, out: &mut dyn Write) -> Result<()> {
+        let redraws = !self.json && std::io::stdout().is_terminal();
+        let mut shown = String::new();
+        loop {
+            let text = match self.look(asker).await {
+                Ok(view) => self.text(&view)?,
+                Err(error) if self.json => format!("{}\n", json!({"error": error.to_string()})),
+                Err(error) => format!("{}\n", printable(&error.to_string())),
+            };
+            if text != shown {
+                if redraws {
+                    write!(out, "{CLEAR_SCREEN}")?;
+                } else if !self.json && !shown.is_empty() {
+                    writeln!(out)?;
+                }
+                Printable(out).write_all(text.as_bytes())?;
+                out.flush()?;
+                shown = text;
+            }
+            tokio::time::sleep(WATCH_PAUSE).await;
+        }
+    }
+}
+
+impl ShortCommand for ReplicasArguments {
+    async fn run(self, out: &mut dyn Write) -> Result<()> {
+        let properties = self.connection.properties()?;
+        let bootstrap = Direct::to_each(
+            &self.connection.checked_address().await?,
+            &properties,
+            CLIENT_ID,
+        )?;
+        let timeout = Duration::from_millis(self.timeout_ms.into());
+        let mut asker = Asker::new(bootstrap, self.topic.clone(), timeout);
+        if self.watch {
+            return self.keep_looking(&mut asker, out).await;
+        }
+        let text = self.text(&self.look(&mut asker).await?)?;
+        Ok(Printable(out).write_all(text.as_bytes())?)
+    }
+}

@@ -1,0 +1,62 @@
+//! The result for people.
+
+use highwater_diagnosis::text::{counted, printable};
+use highwater_doctor::PartitionReplicas;
+
+use super::View;
+use crate::table::Table;
+
+pub(super) fn view(view: &View, has_topic: bool) -> String {
+    let mut summary = Vec::from_iter(view.not_asked.iter().map(|silent| {
+        let line = format!(
+            "Could not ask broker {} at {}: {}",
+            silent.broker, silent.address, silent.error
+        );
+        format!("{}\n", printable(&line))
+    }));
+    if !has_topic {
+        let healthy = match (view.partitions.len(), view.unlisted_healthy) {
+            (0, 0) => "There are no partitions that you may describe".to_owned(),
+            (0, 1) => "The only partition is healthy".to_owned(),
+            (0, count) => format!("All {count} partitions are healthy"),
+            (_, 0) => "No partition is healthy".to_owned(),
+            (_, count) => format!(
+                "{} {} healthy",
+                counted(count, "other partition"),
+                if count == 1 { "is" } else { "are" }
+            ),
+        };
+        summary.push(format!("{healthy}.\n"));
+    }
+    if view.is_partial {
+        summary.push(
+            "The brokers have more partitions than they report, and report the worst.\n".to_owned(),
+        );
+    }
+    let summary = Some(summary.concat()).filter(|text| !text.is_empty());
+    Vec::from_iter(view.partitions.iter().map(partition).chain(summary)).join("\n")
+}
+
+fn known(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
+fn partition(partition: &PartitionReplicas) -> String {
+    let mut table = Table::new(&partition.replicas);
+    table.column("BROKER ", |status| format!("{} ", status.broker));
+    table.column("LOG END ", |status| known(status.log_end_offset) + " ");
+    table.column("BEHIND ", |status| known(status.behind) + " ");
+    table.fixed("STATE", 0, |status| &status.state);
+    format!(
+        "{}-{}   leader {}   epoch {}   high watermark {}   min.insync.replicas {}\n{}",
+        printable(&partition.topic),
+        partition.partition,
+        partition
+            .leader
+            .map_or_else(|| "none".to_owned(), |id| id.to_string()),
+        partition.leader_epoch,
+        known(partition.high_watermark),
+        known(partition.min_insync_replicas),
+        table.text("", "\n")
+    )
+}

@@ -208,7 +208,7 @@ impl Work {
     async fn fence_silent_brokers(&self) {
         while let Some(epoch) = self.controller.active_epoch() {
             let image = self.controller.committed().image();
-            let deaf_ms = self.deaf_ms();
+            let deaf_ms = self.deaf_ms(&image);
             let is_silent = self.sessions.with(epoch, &image, |liveness, now_ms| {
                 liveness.expired_broker(&image, now_ms - deaf_ms).is_some()
             });
@@ -246,10 +246,16 @@ impl Work {
 
     /// How much of the latest silence may be this controller's own fault, since not even the other voters have reached it.
     /// Their calls may be one check of the sessions apart, which is less than any broker's grace.
-    fn deaf_ms(&self) -> i64 {
+    fn deaf_ms(&self, image: &ClusterImage) -> i64 {
         let config = self.sessions.config();
         let session = millis(config.session_timeout_ms);
-        let unreached_ms = self.controller.quorum().unreached_for(session).as_millis();
+        let unfenced = image.brokers().values().filter(|broker| !broker.fenced);
+        let unfenced = Vec::from_iter(unfenced.map(|broker| broker.id.0));
+        let unreached_ms = self
+            .controller
+            .quorum()
+            .unreached_for(session, &unfenced)
+            .as_millis();
         let unreached_ms = i64::try_from(unreached_ms).unwrap_or(i64::MAX);
         (unreached_ms - config.check_interval_ms()).max(0)
     }

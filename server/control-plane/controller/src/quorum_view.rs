@@ -73,6 +73,8 @@ struct Progress {
     last_caught_up_timestamp_ms: i64,
     /// The leader's log end when the replica last fetched.
     leader_end_at_last_fetch: i64,
+    /// When an observer last fetched.
+    observed_at: Option<Instant>,
 }
 
 impl Progress {
@@ -82,6 +84,7 @@ impl Progress {
         last_fetch_timestamp_ms: -1,
         last_caught_up_timestamp_ms: -1,
         leader_end_at_last_fetch: -1,
+        observed_at: None,
     };
 
     /// Records that the replica has all records below `log_end_offset`, while the leader's log ends at `leader_end`. As
@@ -134,8 +137,6 @@ pub struct QuorumView {
     changed_at: Mutex<Instant>,
     /// While this node leads others.
     reached: Mutex<Option<Reached>>,
-    /// When a broker without the controller role last fetched the metadata from this node.
-    observed_at: Mutex<Option<Instant>>,
     /// Controllers whose processes are gone, as far as this node has tried to reach them.
     gone: watch::Sender<BTreeSet<i32>>,
     replicas: Mutex<Replicas>,
@@ -159,7 +160,6 @@ impl QuorumView {
             heard_at: Mutex::default(),
             changed_at: Mutex::new(clock::now()),
             reached: Mutex::default(),
-            observed_at: Mutex::default(),
             gone: watch::Sender::default(),
             replicas: Mutex::default(),
             is_committed_voter: Mutex::default(),
@@ -342,20 +342,26 @@ impl QuorumView {
         progress.on_fetch(log_end_offset, leader_end, now_ms);
     }
 
-    pub(crate) fn set_reached(&self, reached: Option<Reached>) {
-        *self.reached.lock() = reached;
+    pub(crate) fn update_reached(&self, update: impl FnOnce(Option<Reached>) -> Option<Reached>) {
+        let mut reached = self.reached.lock();
+        *reached = update(*reached);
     }
 
-    /// For how long brokers may have been unable to reach this leader, if they need `session` to come back.
-    pub(crate) fn unreached_for(&self, session: Duration) -> Duration {
-        let reached = *self.reached.lock();
-        reached.map_or(Duration::ZERO, |reached| {
-            reached.doubted_since(session).elapsed()
+    /// For how long the unfenced `brokers` may have been unable to reach this leader, if they need `session` to come
+    /// back. To be asked at each check of their sessions.
+    pub(crate) fn unreached_for(&self, session: Duration, brokers: &[i32]) -> Duration {
+        let heard = {
+            let replicas = self.replicas.lock();
+            let heard_at = |id: &i32| match replicas.observers.get(id) {
+                _ if *id == self.node_id => Some(clock::now()),
+                observer => observer?.observed_at,
+            };
+            brokers.iter().map(heard_at).collect()
+        };
+        let mut reached = self.reached.lock();
+        (reached.as_mut()).map_or(Duration::ZERO, |reached| {
+            reached.doubted_since(session, heard).elapsed()
         })
-    }
-
-    pub(crate) fn observed_at(&self) -> Option<Instant> {
-        *self.observed_at.lock()
     }
 
     /// Subscribes to the voters whose processes have ended, as refused connections show. Nothing is known of
@@ -391,8 +397,8 @@ impl QuorumView {
         let progress = replicas.observers.entry(id).or_insert(Progress::NONE);
         progress.directory_id = directory_id;
         progress.on_fetch(fetch_offset, leader_end, now_ms);
+        progress.observed_at = Some(clock::now());
         drop(replicas);
-        *self.observed_at.lock() = Some(clock::now());
         self.set_gone(id, false);
     }
 

@@ -73,7 +73,7 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
     };
     loop {
         if !leads_others(&metrics.borrow()) {
-            node.view.set_reached(None);
+            node.view.update_reached(|_| None);
         }
         let has_ended = metrics.wait_for(leads_others).await.is_err()
             || raft.trigger().heartbeat().await.is_err();

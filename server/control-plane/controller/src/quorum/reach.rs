@@ -83,27 +83,51 @@ impl Reach {
     }
 }
 
-/// When a leader was last known to be reachable for brokers.
+/// When a leader was last known to be reachable.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reached {
-    at: Instant,
-    /// The latest long time in which it was not.
+    by_voters: Instant,
+    /// When that was determined, which with a long lease is seldom.
+    checked_at: Instant,
+    /// By when it has stepped down, if another can be elected.
+    patience: Duration,
+    /// The latest long time in which neither the voters nor the brokers reached it.
     outage: Option<(Instant, Instant)>,
 }
 
 impl Reached {
-    /// Since when the silence of a broker proves nothing. After an outage brokers get a whole `session`, as from a new
-    /// controller, since their connections hang for longer than the voters'.
-    pub(crate) fn doubted_since(&self, session: Duration) -> Instant {
-        let recent = self.outage.filter(|(_, end)| end.elapsed() < session);
-        recent.map_or(self.at, |(start, _)| start)
+    /// Since when the silence of a broker proves nothing. `brokers` says when each unfenced one last reached this leader.
+    /// After an outage they get a whole `session`, as from a new controller, since their connections hang for longer
+    /// than the voters'.
+    pub(crate) fn doubted_since(
+        &mut self,
+        session: Duration,
+        mut brokers: Vec<Option<Instant>>,
+    ) -> Instant {
+        brokers.sort_unstable_by(|a, b| b.cmp(a));
+        let by_brokers = brokers.get(brokers.len() / 2).copied().flatten();
+        let by_either = by_brokers.map_or(self.by_voters, |at| at.max(self.by_voters));
+        if self.checked_at.saturating_duration_since(by_either)
+            > self.patience.min(session / 2).max(PING_INTERVAL * 3)
+        {
+            let continued = self.outage.filter(|(_, end)| by_either < *end + session);
+            self.outage = Some((
+                continued.map_or(by_either, |(start, _)| start),
+                clock::now(),
+            ));
+        }
+        match self.outage {
+            Some((start, end)) if end.elapsed() < session => start,
+            // A leader that is still there has no successor. If most brokers reach it, it has to go on fencing the others.
+            _ if self.by_voters.elapsed() > self.patience => by_either,
+            _ => self.by_voters,
+        }
     }
 }
 
 /// The leader's side: for how long it has not been reached.
 pub(super) struct Hearing {
     elected_at: Instant,
-    outage: Option<(Instant, Instant)>,
     /// How often in a row this node has stepped down because it was not reached.
     step_downs: u32,
 }
@@ -112,7 +136,6 @@ impl Hearing {
     pub(super) fn new() -> Self {
         Self {
             elected_at: clock::now(),
-            outage: None,
             step_downs: 0,
         }
     }
@@ -120,7 +143,7 @@ impl Hearing {
     /// Publishes when this leader was last reached, and returns whether a majority has not reached it for too long.
     pub(super) fn check(&mut self, node: &Node, is_new_term: bool) -> bool {
         if is_new_term {
-            (self.elected_at, self.outage) = (clock::now(), None);
+            self.elected_at = clock::now();
         }
         let (own, membership) = (node.roster.id(), node.roster.membership());
         let by_voters = node
@@ -130,17 +153,16 @@ impl Hearing {
             self.step_downs = 0;
         }
         let lease = node.lease.limit();
-        let is_long_ago = |at: Instant| at.elapsed() > lease * (PATIENT_LEASES + 1);
-        // A leader that is still there has no successor. If brokers reach it, it has to go on fencing the others.
-        let by_brokers = node.view.observed_at().filter(|_| is_long_ago(by_voters));
-        let at = by_brokers.map_or(by_voters, |at| at.max(by_voters));
-        if is_long_ago(at) {
-            self.outage = Some((at, clock::now()));
-        }
-        node.view.set_reached(Some(Reached {
-            at,
-            outage: self.outage,
-        }));
+        node.view.update_reached(|before| {
+            Some(Reached {
+                by_voters,
+                checked_at: clock::now(),
+                patience: lease * (PATIENT_LEASES + 1),
+                outage: before
+                    .filter(|_| !is_new_term)
+                    .and_then(|before| before.outage),
+            })
+        });
         by_voters.elapsed() > lease * (PATIENT_LEASES << self.step_downs.min(MAX_DOUBLINGS))
     }
 
@@ -178,6 +200,61 @@ pub(super) async fn call_leaders(raft: Raft, node: Arc<Node>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const SESSION: Duration = Duration::from_secs(9);
+
+    fn reached(patience_s: u64) -> Reached {
+        Reached {
+            by_voters: clock::now(),
+            checked_at: clock::now(),
+            patience: Duration::from_secs(patience_s),
+            outage: None,
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_most_brokers_stand_in_for_the_voters() {
+        let (start, mut one, mut two) = (clock::now(), reached(5), reached(5));
+        tokio::time::advance(SESSION * 2).await;
+        (one.checked_at, two.checked_at) = (clock::now(), clock::now());
+        let (silent, heard) = (Some(start), Some(clock::now()));
+        assert_eq!(one.doubted_since(SESSION, vec![silent, heard, None]), start);
+        assert_eq!(
+            two.doubted_since(SESSION, vec![heard, silent, heard]),
+            clock::now()
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_short_contact_ends_no_outage_however_long_the_lease_is() {
+        for patience_s in [5, 25] {
+            let (start, mut reached) = (clock::now(), reached(patience_s));
+            for second in 1..=30 {
+                tokio::time::advance(Duration::from_secs(1)).await;
+                reached.checked_at = clock::now();
+                if second == 13 {
+                    reached.by_voters = clock::now();
+                }
+                assert_eq!(
+                    reached.doubted_since(SESSION, vec![None]),
+                    start,
+                    "{second}"
+                );
+            }
+            tokio::time::advance(SESSION).await;
+            reached.by_voters = clock::now();
+            assert_eq!(reached.doubted_since(SESSION, vec![None]), clock::now());
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_time_between_two_checks_is_no_outage() {
+        let mut reached = reached(100);
+        tokio::time::advance(Duration::from_secs(5)).await;
+        reached.doubted_since(SESSION, vec![None]);
+        reached.by_voters = clock::now();
+        assert_eq!(reached.doubted_since(SESSION, vec![None]), clock::now());
+    }
 
     #[test]
     fn the_voter_that_completes_the_majority_decides() {

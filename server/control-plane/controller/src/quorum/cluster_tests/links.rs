@@ -106,7 +106,8 @@ fn a_leader_that_nobody_can_connect_to_stays_until_another_can_be_elected() {
     cluster.block_requests(dead, deaf);
     assert_eq!(epoch_after_a_minute(&cluster), epoch);
     let view = Arc::clone(cluster.handle(deaf).quorum());
-    let fences = |cluster: &Cluster| cluster.on_clock(|| view.unreached_for(SESSION) < SESSION / 4);
+    let fences =
+        |cluster: &Cluster| cluster.on_clock(|| view.unreached_for(SESSION, &[9]) < SESSION / 4);
     assert!(!fences(&cluster));
 
     cluster.heal();

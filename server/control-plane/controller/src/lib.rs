@@ -84,7 +84,7 @@ pub use initial_credentials::{InitialCredentials, scram_record};
 pub use initial_features::InitialFeatures;
 pub use log_end_reports::LogEndReports;
 #[doc(hidden)]
-pub use process_probe::{is_listening, processes_gone};
+pub use process_probe::{is_listening, is_refusing, processes_gone};
 pub use quorum::{
     QUORUM_API_KEY, QuorumServer, QuorumSettings, QuorumVote, is_rebuilt, mark_rebuilt,
     replay_quorum_log,

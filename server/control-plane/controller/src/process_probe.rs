@@ -37,6 +37,11 @@ pub async fn is_listening(host: &str, port: u16) -> bool {
     probe(host, port).await == Probe::Accepted
 }
 
+/// Whether the machine at this address says that nothing listens there.
+pub async fn is_refusing(host: &str, port: u16) -> bool {
+    probe(host, port).await == Probe::Refused
+}
+
 /// What connecting to a listener shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Probe {

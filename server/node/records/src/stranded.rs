@@ -4,7 +4,7 @@
 //! already have, and so hear again and again that this broker leads. They try another broker only while that connection
 //! is throttled, as Java's consumers do, or once it has closed.
 //!
-//! Neither is done on the last broker that runs: some clients give up when they lose their last connection.
+//! Neither is done while no other broker can have become the leader: some clients give up when they lose their last connection.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

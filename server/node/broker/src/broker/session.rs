@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use highwater_controller::processes_gone;
+use futures_util::future::join_all;
+use highwater_controller::{is_refusing, processes_gone};
 use highwater_host::clock;
 use highwater_peer::lifecycle::{BrokerLifecycle, BrokerState};
 use tokio::sync::watch;
@@ -14,9 +15,9 @@ use crate::node::Broker;
 
 /// How often a broker without a session looks for leaders that are cut off.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a broker with such leaders looks whether it is the last one.
+/// How often a broker with such leaders looks whether they can have successors.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-/// For how long it still counts as the last: brokers that start listen before a controller is elected.
+/// For how long they still count as having none: nodes that start listen before a controller is elected.
 const RETURN_TIME: Duration = Duration::from_secs(15);
 
 /// Follows the session for as long as the broker runs.
@@ -65,8 +66,8 @@ async fn report_end(broker: &Broker, lifecycle: &BrokerLifecycle, is_cut_off: wa
     }
 }
 
-/// While leaders are cut off, keeps track of whether their clients may find another broker. They will not if the
-/// processes of all others have ended.
+/// While leaders are cut off, keeps track of whether their clients may find another leader. They will not if the
+/// processes of all other brokers have ended, or those of too many voters.
 async fn look_for_successors(broker: &Broker, mut is_cut_off: watch::Receiver<bool>) {
     let may_have_successors = broker.replicas.context().may_have_successors();
     let mut alone_until = None;
@@ -74,7 +75,10 @@ async fn look_for_successors(broker: &Broker, mut is_cut_off: watch::Receiver<bo
         let (image, own) = (broker.image(), broker.controller.broker_id());
         let others = image.brokers().values().filter(|other| other.id != own);
         let others = Vec::from_iter(others.map(|other| (other.id, other.epoch)));
-        if others.len() == processes_gone(&image, others).await.len() {
+        let count = others.len();
+        let (gone, is_quorum_gone) =
+            tokio::join!(processes_gone(&image, others), is_quorum_gone(broker));
+        if gone.len() == count || is_quorum_gone {
             alone_until = Some(clock::now() + RETURN_TIME);
         }
         may_have_successors.store(alone_until < Some(clock::now()), Relaxed);
@@ -83,6 +87,17 @@ async fn look_for_successors(broker: &Broker, mut is_cut_off: watch::Receiver<bo
             may_have_successors.store(false, Relaxed);
         }
     }
+}
+
+async fn is_quorum_gone(broker: &Broker) -> bool {
+    let voters = broker.controller.quorum().voters();
+    let probes = (voters.iter().filter(|voter| voter.port != 0))
+        .map(|voter| is_refusing(&voter.host, voter.port));
+    let gone = join_all(probes)
+        .await
+        .into_iter()
+        .filter(|is_gone| *is_gone);
+    !voters.is_empty() && gone.count() * 2 >= voters.len()
 }
 
 fn log_session(is_expired: bool) {

@@ -91,7 +91,7 @@ fn request_bytes(ctx: &RequestContext, body: &Bytes) -> usize {
 /// Handles a Produce request. It is appended on this thread, unless it has to wait for its topics, for its
 /// transaction's coordinator, or for the validation of an expensive batch.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest) -> Dispatched {
-    let is_for_cut_off_leader = || admission::names_cut_off_leader(part, ctx, &request);
+    let is_for_cut_off_leader = || admission::names_only_cut_off_leaders(part, ctx, &request);
     if let Some(close) = close_if_stranded(&part.replicas, ctx, is_for_cut_off_leader) {
         return close.into();
     }

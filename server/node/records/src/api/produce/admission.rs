@@ -60,17 +60,19 @@ pub(super) fn admit<'a>(
     Ok((partition, records))
 }
 
-/// Whether `request` has an entry for a leader that is cut off.
-pub(super) fn names_cut_off_leader(
+/// Whether the partitions of `request` that this broker has are all led by it, and cut off.
+pub(super) fn names_only_cut_off_leaders(
     part: &RecordsPart,
     ctx: &RequestContext,
     request: &ProduceRequest,
 ) -> bool {
-    request.topic_data.iter().any(|topic| {
-        let mut found = (topic.partition_data.iter())
-            .filter_map(|data| find(part, ctx, topic, data.index).ok());
-        found.any(|partition| partition.check_not_cut_off().is_err())
-    })
+    let found = request.topic_data.iter().flat_map(|topic| {
+        (topic.partition_data.iter()).filter_map(|data| find(part, ctx, topic, data.index).ok())
+    });
+    found
+        .map(|partition| partition.check_not_cut_off().is_err())
+        .min()
+        == Some(true)
 }
 
 fn find(

@@ -10,7 +10,7 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU8};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 use std::task::{Poll, ready};
 use std::time::Duration;
 
@@ -32,6 +32,8 @@ pub struct EarlyAnswers {
     pace: Mutex<Pace>,
     /// How many of [`FIRST_WAITS_MS`] have been used.
     first_waits: AtomicU8,
+    /// The partitions whose positions were looked up, and that no fetch with records has named since. See [`bits`].
+    sought: AtomicU64,
 }
 
 impl EarlyAnswers {
@@ -59,14 +61,22 @@ impl EarlyAnswers {
         .await
     }
 
-    /// Notes that the client has looked up a position, so that its next fetches count as first ones again.
-    pub fn on_position_sought(&self) {
+    /// Notes that the client has looked up positions in `partitions`, so that its next fetches count as first ones again.
+    pub fn on_positions_sought(&self, partitions: impl Iterator<Item = i32>) {
+        self.sought.fetch_or(bits(partitions), Relaxed);
         self.first_waits.store(0, Relaxed);
     }
 
-    /// Notes that a fetch has returned records, so that the next ones wait as long as they ask to.
-    pub fn on_records_returned(&self) {
-        self.first_waits.store(FIRST_WAITS_MS.len() as u8, Relaxed);
+    /// Notes that a fetch for `partitions` has returned records. The next ones wait as long as they ask to, unless the
+    /// client has yet to add a partition whose position it has looked up.
+    pub fn on_records_returned(&self, partitions: impl Iterator<Item = i32>) {
+        let over = FIRST_WAITS_MS.len() as u8;
+        if self.first_waits.load(Relaxed) < over {
+            let named = bits(partitions);
+            if self.sought.fetch_and(!named, Relaxed) & !named == 0 {
+                self.first_waits.store(over, Relaxed);
+            }
+        }
     }
 
     /// The short wait of the fetch that is being parked, if it is one of the first.
@@ -76,6 +86,11 @@ impl EarlyAnswers {
         self.first_waits.store(used + 1, Relaxed);
         Some(wait_ms)
     }
+}
+
+/// A set of partitions, in which those of different topics or with distant numbers may count as one.
+fn bits(partitions: impl Iterator<Item = i32>) -> u64 {
+    partitions.fold(0, |bits, partition| bits | 1 << partition.rem_euclid(64))
 }
 
 /// A bucket of [`BURST`] tokens, which gains one in each [`INTERVAL`].
@@ -103,6 +118,16 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
+
+    #[test]
+    fn records_end_the_short_waits_once_all_sought_partitions_are_fetched() {
+        let early = EarlyAnswers::default();
+        early.on_positions_sought(0..4);
+        early.on_records_returned(0..1);
+        assert_eq!(early.take_first_wait_ms(), Some(10));
+        early.on_records_returned(0..4);
+        assert_eq!(early.take_first_wait_ms(), None);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_client_with_a_request_behind_every_fetch_does_not_spin() {

@@ -39,8 +39,11 @@ const OFFSET_NOT_AVAILABLE_FROM: i16 = 5;
 /// Handles a ListOffsets request. The start and the end of a log are answered at once. A request with any other query
 /// may read from disk, and so is answered on a blocking thread.
 pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ListOffsetsRequest) -> Reply {
-    ctx.session.early_answers().on_position_sought();
     let partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
+    let numbers = partitions
+        .clone()
+        .map(|partition| partition.partition_index);
+    ctx.session.early_answers().on_positions_sought(numbers);
     // The ends of a log are in memory; any other look-up may have to read from disk.
     let known = |timestamp| {
         matches!(

@@ -32,7 +32,8 @@ pub fn handle(
     request: OffsetForLeaderEpochRequest,
 ) -> Reply {
     // A consumer checks its position with a new leader before it adds the partition to its fetches.
-    ctx.session.early_answers().on_position_sought();
+    let partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
+    (ctx.session.early_answers()).on_positions_sought(partitions.map(|asked| asked.partition));
     let wants_epochs = request.unknown_tagged_fields.contains_key(&LOG_EPOCHS_TAG);
     let mut listed = HashSet::new();
     let topics = request.topics.into_iter().map(|topic| {

@@ -384,7 +384,8 @@ impl Fetch {
             *self.ctx.session.fetches().answered_ms.lock() = Some(answered_ms);
         }
         if self.may_answer_early && evaluation.bytes() > 0 {
-            self.ctx.session.early_answers().on_records_returned();
+            let named = context.targets().iter().map(|target| target.key.partition);
+            self.ctx.session.early_answers().on_records_returned(named);
         }
         let now_ms = clock::now_ms();
         if !from_follower && self.is_observed {

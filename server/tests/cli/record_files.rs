@@ -193,6 +193,8 @@ fn the_tool_decides_how_decimals_and_bytes_are_spelt() {
     let ambiguous = proxy.replace("JSON", r#"{"id":"20"}"#);
     let options = ["--decimals digits", "--decimals bytes", "128.48"];
     broker.assert_says("produce t -j", &ambiguous, 1, &options);
+    let no_number = proxy.replace("JSON", r#"{"id":"1,50"}"#);
+    broker.assert_says("produce t -j --decimals digits", &no_number, 1, &["1,50"]);
     for line in [&ambiguous, &lines[1], r#"{"value":{"id":"20"}}"#] {
         for (decimals, amount) in [("digits", 20.0), ("bytes", 128.48)] {
             let command = format!("produce t -j --decimals {decimals}");

@@ -47,6 +47,7 @@ impl Origin {
         match (decimals, self) {
             (None, _) | (_, Self::Akhq) => self,
             (Some(Decimals::Digits), Self::Own | Self::RedpandaConsole) => self,
+            (Some(Decimals::Digits), Self::OwnOrProxy) => Self::Own,
             (Some(Decimals::Digits), _) => Self::ProbablyOwn,
             (Some(Decimals::Bytes), _) => Self::Decoded,
         }

@@ -295,12 +295,16 @@ impl Target {
         let has_header = entry.headers.iter().any(|(key, _)| key == header);
         ensure!(!has_header, "the header {header} would override the schema");
         // Redpanda Console also leaves open how it has printed other bytes.
-        let is_settled = self.options.decimals.is_some() && origin != Origin::RedpandaConsole;
+        let is_announced = self.options.decimals.is_some() && origin != Origin::RedpandaConsole;
         let loader = self.loader;
         let schemas = self.schemas()?;
         schemas.check(choice)?;
         let (encoded, guess) = (schemas.encode_from(origin, choice, json))
             .map_err(|cause| anyhow!("the {name} does not fit the schema: {cause}"))?;
+        // Where digits were announced, a text that is no number is still a guess.
+        let is_settled = guess.is_some()
+            && is_announced
+            && (origin == Origin::Decoded || schemas.encode(choice, json).is_ok());
         if let Some(guess) = guess.filter(|_| !is_settled) {
             let own = schemas.encode(choice, json);
             let (kind, advice) = if own.is_ok_and(|own| own.data != encoded.data) {

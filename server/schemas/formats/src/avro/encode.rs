@@ -184,7 +184,13 @@ impl<'a> Encoder<'a> {
     ) -> Result<()> {
         let (start, had_misfit) = (self.data.len(), self.misfit.is_some());
         let mut first_failure = None;
-        for reading in self.readings(id, branches, value, source)? {
+        let mut readings = self.readings(id, branches, value, source)?;
+        if self.takes_quoted_longs {
+            readings.sort_by_key(|reading| {
+                quoted_long(&self.nodes[branches[reading.index]], reading.value).is_some()
+            });
+        }
+        for reading in readings {
             write_size(reading.index, &mut self.data);
             match self.any(branches[reading.index], reading.value, source, depth) {
                 Ok(()) => return self.remember(id, value, reading),

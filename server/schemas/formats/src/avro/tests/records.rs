@@ -245,6 +245,13 @@ fn a_long_may_be_in_quotes_where_no_other_type_takes_them() {
     assert!(parse(time).encode("\"20250131\"").is_err());
     let union = parse("['long','double']");
     assert_eq!(union.encode("\"5\"").unwrap()[0], 2, "the second branch");
+    let both = parse(
+        "{'type':'record','name':'R','fields':[{'name':'id','type':'long'},{'name':'a','type':['long','double']}]}",
+    );
+    assert_eq!(
+        both.encode(r#"{"id":"1","a":"5"}"#).unwrap(),
+        both.encode(r#"{"id":1,"a":"5"}"#).unwrap()
+    );
 }
 
 #[test]

@@ -7,11 +7,12 @@
 //! the drill is killed. On Linux it adopts orphans, so every process stays its descendant, whatever its session or
 //! environment. Elsewhere it reaches only the command's process group.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io;
 use std::os::fd::AsFd as _;
-use std::os::unix::fs::FileTypeExt as _;
 use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -157,14 +158,14 @@ impl Family {
         }
     }
 
-    /// Whether a process that may be the application has had no SIGTERM from the guard. One without a socket, such as
-    /// the `sleep` of a slow shutdown, cannot be.
+    /// Whether a process that may be the application has had no SIGTERM from the guard. One without a TCP connection,
+    /// such as the `sleep` of a slow shutdown or an application that has closed its clients, does not count.
     fn has_unsignalled_client(&self) -> bool {
         let is_unsignalled = |pid: &Pid| !self.terminated.contains(pid);
         descendants()
             .into_iter()
             .filter(is_unsignalled)
-            .any(has_socket)
+            .any(has_connection)
     }
 
     /// Keeps the command from finishing its work in the milliseconds that it takes to find all processes.
@@ -210,10 +211,20 @@ fn descendants() -> Vec<Pid> {
     found.split_off(1)
 }
 
-fn has_socket(pid: Pid) -> bool {
-    let files = std::fs::read_dir(format!("/proc/{}/fd", pid.as_raw_nonzero()));
-    let mut files = files.into_iter().flatten().flatten();
-    files.any(|file| std::fs::metadata(file.path()).is_ok_and(|open| open.file_type().is_socket()))
+fn has_connection(pid: Pid) -> bool {
+    const INODE_COLUMN: usize = 9;
+    let folder = format!("/proc/{}", pid.as_raw_nonzero());
+    let tables = ["tcp", "tcp6"]
+        .map(|name| std::fs::read_to_string(format!("{folder}/net/{name}")).unwrap_or_default());
+    let inodes = (tables.iter().flat_map(|table| table.lines()))
+        .filter_map(|row| row.split_whitespace().nth(INODE_COLUMN));
+    let sockets =
+        BTreeSet::from_iter(inodes.map(|inode| PathBuf::from(format!("socket:[{inode}]"))));
+    let mut files = std::fs::read_dir(format!("{folder}/fd"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    files.any(|file| std::fs::read_link(file.path()).is_ok_and(|target| sockets.contains(&target)))
 }
 
 /// Reads `PID (NAME) STATE PARENT …`, where the name can have any characters.

@@ -80,22 +80,18 @@ fn names_controllers(config: &BrokerConfig) -> bool {
     !config.quorum.voters.is_empty() || !config.quorum.bootstrap_servers.is_empty()
 }
 
-/// The cluster id for empty directories when `CLUSTER_ID` gives none. Formatted ones keep theirs.
+/// The cluster id for empty directories when `CLUSTER_ID` gives none. Those of a node that has joined keep theirs.
 pub(super) fn cluster_id(
     config: &BrokerConfig,
     variable: impl Fn(&str) -> Option<String>,
 ) -> Option<String> {
-    if config
-        .log_dirs
-        .iter()
-        .any(|dir| dir.join("meta.properties").exists())
-    {
-        return None;
-    }
     let given = CLUSTER_ID_VARIABLES
         .into_iter()
         .filter_map(variable)
         .find(|id| !id.is_empty());
+    if (config.log_dirs.iter()).any(|dir| dir.join("meta.properties").exists()) {
+        return given.filter(|_| highwater_broker::log_dirs::may_replace_cluster_id(config));
+    }
     given.or_else(|| names_controllers(config).then(|| SHARED_CLUSTER_ID.to_owned()))
 }
 

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use highwater::log_dirs::read_cluster_id;
 use tempfile::TempDir;
+use test_kit::wait::until;
 
 use super::child::{RunToEnd as _, Running};
 use super::layout::Layout;
@@ -73,6 +74,13 @@ fn a_wiped_controller_that_has_started_before_the_others_takes_their_id() {
     drop(start_all());
     fs::remove_dir_all(site.dir.path().join("3")).unwrap();
     drop(site.start_without_id(3));
+    drop(start_all());
+    fs::remove_dir_all(site.dir.path().join("3")).unwrap();
+    let astray = Running::spawn(&mut site.command(3, Some("default-of-containers")));
+    until("it has stored its id", || {
+        site.dir.path().join("3/.invented-cluster-id").exists()
+    });
+    drop(astray);
     let _all = start_all();
     assert_eq!(site.stored_id(3).as_deref(), Some("ours"));
 }

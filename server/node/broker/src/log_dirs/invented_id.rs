@@ -1,8 +1,8 @@
 //! The cluster id of an empty node that names other controllers, and was given none.
 //!
 //! A random id is right only for the first controller of a new cluster, whose id the operator then gives to the others.
-//! So only a voter that finds no other one running invents an id. Until it has been part of a cluster, a start with
-//! another id replaces that, since the others may only have been down.
+//! So only a voter that finds no other one running invents an id. Until a node has been part of a cluster, a start
+//! with another id replaces the one that it has stored: the others may only have been down, or it was a container's default.
 
 use std::path::PathBuf;
 
@@ -19,7 +19,7 @@ use super::{
     unusable,
 };
 
-/// An empty file in the metadata directory of a node whose id is invented. Earlier releases ignore it.
+/// An empty file in the metadata directory of a node that has yet to join the cluster of its id. Earlier releases ignore it.
 const MARKER: &str = ".invented-cluster-id";
 const ADVICE: &str = "Start it with --cluster-id or CLUSTER_ID, set to the cluster.id in another node's meta.properties. For \
     a new cluster, give all nodes the same id from `highwater storage random-uuid`";
@@ -36,7 +36,8 @@ pub async fn open_for_node(
     let marker = marker(&settings);
     let is_empty =
         |dir: &PathBuf| matches!(MetaProperties::read(dir), Ok(None)) && !holds_data(dir);
-    let invents = cluster_id.is_none() && settings.all_dirs().iter().all(is_empty);
+    let is_new = settings.all_dirs().iter().all(is_empty);
+    let invents = is_new && cluster_id.is_none();
     let has_others = !config.quorum.is_quorum_of_one();
     if invents
         && has_others
@@ -52,7 +53,7 @@ pub async fn open_for_node(
     }
     let dirs = open(settings, config.node_id, cluster_id)?;
     // Only a ping shows whether a single bootstrap server is this node.
-    if invents && (has_others || !config.quorum.bootstrap_servers.is_empty()) {
+    if is_new && (has_others || !config.quorum.bootstrap_servers.is_empty()) {
         fs::write(&marker, "").map_err(|source| unusable(&marker, source))?;
     }
     if invents && has_others {
@@ -65,7 +66,12 @@ pub async fn open_for_node(
     Ok(dirs)
 }
 
-/// Makes an invented id final, now that the node is part of a cluster.
+/// Whether another id would replace the stored one.
+pub fn may_replace_cluster_id(config: &BrokerConfig) -> bool {
+    marker(&config.log_manager()).exists()
+}
+
+/// Makes the stored id final, now that the node is part of a cluster.
 ///
 /// # Errors
 /// When the disk fails.
@@ -110,7 +116,7 @@ fn replace_unused_id(settings: &LogManagerSettings, cluster_id: &str) -> Result<
             continue;
         };
         if properties.cluster_id != cluster_id && !is_in_use(&dir)? {
-            tracing::info!(dir = %dir.display(), cluster_id, "replacing the cluster id that this node had chosen");
+            tracing::info!(dir = %dir.display(), cluster_id, "replacing the cluster id with which this node has never joined");
             properties.cluster_id = cluster_id.to_owned();
             properties.write(&dir)?;
         }

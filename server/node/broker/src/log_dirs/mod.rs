@@ -19,7 +19,7 @@ use highwater_storage::{
     LogManager, LogManagerSettings, MetaProperties, StorageError, TopicId, UnusableLogDir,
 };
 #[doc(hidden)]
-pub use invented_id::{keep_cluster_id, open_for_node};
+pub use invented_id::{keep_cluster_id, may_replace_cluster_id, open_for_node};
 #[doc(hidden)]
 pub use lost_identity::{find_without_identity, restore_identity};
 pub use separate::read_log_directory_ids;

@@ -295,9 +295,15 @@ fn replica_check(topic: InternalTopic, config: &DynamicConfig) -> impl Fn(&Clust
             && replicas < wanted
             && warned_for.swap(wanted, Ordering::Relaxed) != wanted
         {
+            let has_minimum = wanted >= DEFAULT_REPLICATION_FACTOR && name != GROUP_METADATA_TOPIC;
+            let then = if has_minimum {
+                ", and then raise the topic's min.insync.replicas to 2. Add them"
+            } else {
+                ""
+            };
             tracing::warn!(
                 "{name} has replication factor {replicas}, too few replicas for this cluster: {risk} if a disk \
-                 fails. Add replicas with: highwater rebalance --bootstrap-server HOST:PORT --topic {name} \
+                 fails. Add replicas{then} with: highwater rebalance --bootstrap-server HOST:PORT --topic {name} \
                  --replication-factor {wanted} --execute"
             );
         }

@@ -21,6 +21,8 @@ use highwater_storage::log_manager::is_in_use;
 use tokio::sync::mpsc;
 
 use self::children::{Node, NodeEvent, print_line};
+use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
+
 use self::folder::StoredCluster;
 use self::outage::{Outages, PROBE_INTERVAL};
 use self::plan::{
@@ -334,6 +336,16 @@ fn print_ready(
             secured.map(Secured::client_arguments).unwrap_or_default(),
             plan.short_topics.join(",")
         );
+        let with_minimum = plan
+            .short_topics
+            .iter()
+            .filter(|topic| factor >= 3 && **topic != GROUP_METADATA_TOPIC);
+        for topic in with_minimum {
+            text += &format!(
+                "  {program} configs --bootstrap-server {bootstrap}{} --alter --topic {topic} --add-config min.insync.replicas=2\n",
+                secured.map(Secured::client_arguments).unwrap_or_default()
+            );
+        }
     }
     text += &format!(
         "\nTry it:\n  \

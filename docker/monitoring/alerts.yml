@@ -84,6 +84,13 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory budget {{ $labels.budget }}."
           runbook: docs/troubleshooting.md#memory-is-almost-full
 
+      - alert: CertificateExpiresSoon
+        expr: highwater_tls_certificate_days_left < 30
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate in the chain of {{ $labels.listener }} on {{ $labels.instance }} has {{ $value }} days left."
+          runbook: docs/monitoring.md#alerts
+
       - alert: SchemaRegistryFailing
         expr: >
           highwater_schema_registry_available == 0

@@ -92,6 +92,12 @@ def test_the_results_have_the_fields_of_the_schemas(openapi, name):
     assert fields == list(openapi["components"]["schemas"][name.removeprefix("Decoded")]["properties"])
 
 
+def test_the_replicas_of_a_topic_have_their_roles(cluster):
+    [partition] = cluster.replicas("t")
+    assert partition.is_healthy
+    assert sorted(replica.role for replica in partition.replicas) == ["in_sync", "leader"]
+
+
 def test_a_wrong_call_gets_400_with_its_field(cluster):
     partition = {"topic": "t", "partition": 0}
     produce = {"api": "Produce", "error": "INVALID_RECORD"}
@@ -124,6 +130,7 @@ def test_a_wrong_call_gets_400_with_its_field(cluster):
         ("produce", {"topic": "t", "partition": 1}, "partition"),
         ("produce", {"topic": "t", "value": {"a": 1}}, "value"),
         ("records", {"topic": "absent"}, "topic"),
+        ("replicas", {"topic": "absent"}, "topic"),
         ("wait_for_committed", {"group": "g", "topic": "absent"}, "topic"),
         ("wait_for_committed", {"group": "g", "partition": 0}, "partition"),
         ("roll", {"topic": "absent"}, "topic"),

@@ -136,6 +136,14 @@ const scenarios = {
       await allIsWell();
     }
 
+    await call('kill_broker', {broker: 2});
+    await goTo(page, {topic: 'orders', tab: 'partitions'});
+    await shows(page, '#partitions', 'at least 2', 'its broker is down');
+    await look(page, 'reasons');
+    await call('start_broker', {broker: 2});
+    await goTo(page, {});
+    await allIsWell();
+
     await call('delay_requests', {api: 'ApiVersions', ms: 3_600_000});
     const client = spawn(binary, ['topics', '--bootstrap-server', ready.bootstrap_servers, '--list'], {stdio: 'ignore'});
     await shows(page, '#health', 'is delaying requests: 1.').finally(() => client.kill('SIGKILL'));

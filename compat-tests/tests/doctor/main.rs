@@ -7,4 +7,6 @@ mod healthy;
 mod members;
 mod misconfigured;
 mod quiet;
+mod replicas;
+mod site;
 mod support;

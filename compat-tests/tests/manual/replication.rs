@@ -22,9 +22,19 @@ fn python() -> OsString {
     client.get_program().to_owned()
 }
 
+/// `text` without the times for which replicas have been out of sync, which depend on how fast one types.
+fn without_durations(text: &str) -> String {
+    let mut parts = text.split("out of sync for ");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| {
+        text + "out of sync" + part.trim_start_matches(|each| !matches!(each, ',' | ':'))
+    })
+}
+
 /// Whether `shown` is the whole standard output, followed by lines of standard error, of which a failure needs one.
 fn is_as_shown(run: &ToolRun, shown: &str) -> bool {
-    let (shown, out, err) = (rows(shown), rows(&run.out), rows(&run.err));
+    let (shown, out) = (without_durations(shown), without_durations(&run.out));
+    let (shown, out, err) = (rows(&shown), rows(&out), rows(&run.err));
     shown.strip_prefix(out.as_slice()).is_some_and(|rest| {
         rest.iter().all(|line| err.contains(line)) && (run.status == 0 || !rest.is_empty())
     })
@@ -54,7 +64,8 @@ fn follow_transcript(topics_tool: &str) {
         let mut command = command
             .replace("python3", &python)
             .replace(BUILT_IN_TOOL, topics_tool);
-        if command.starts_with(&python) || command.starts_with("highwater consume ") {
+        let is_view = command.starts_with("highwater replicas ");
+        if is_view || command.starts_with(&python) || command.starts_with("highwater consume ") {
             // They find the manual's ports by themselves, but a test has others.
             command += " -b 127.0.0.1:9092,127.0.0.1:9094,127.0.0.1:9096";
         }
@@ -64,7 +75,7 @@ fn follow_transcript(topics_tool: &str) {
                 .then_some(())
                 .ok_or(format!("{run:?}"))
         };
-        if command.contains(" --describe") {
+        if is_view || command.contains(" --describe") {
             // A reader types more slowly than the cluster fails over.
             until_ok(&format!("`{command}` prints {shown}"), attempt);
         } else {

@@ -223,6 +223,8 @@ fn the_dashboard_has_data_and_each_alert_fires() {
             );
             unseen.1.remove("LogDirectoryAlmostFull");
         }
+        // These nodes have no TLS. `alerts_test.yml` covers it.
+        unseen.1.remove("CertificateExpiresSoon");
         assert_eq!(unseen.1, BTreeSet::new());
         for name in [
             "append_records_rate",

@@ -37,6 +37,21 @@ tests:
         eval_time: 22m
         exp_samples: [{value: 0}]
 
+  - name: a certificate is told in its last 30 days, and after its end
+    interval: 1m
+    input_series:
+      - series: 'highwater_tls_certificate_days_left{job="highwater", instance="a", listener="SSL"}'
+        values: 30 29 -1
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="CertificateExpiresSoon", alertstate="firing"}) or vector(0)
+        eval_time: 0m
+        exp_samples: [{value: 0}]
+      - expr: count_over_time(ALERTS{alertname="CertificateExpiresSoon", alertstate="firing"}[5m]) == bool 2
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="CertificateExpiresSoon", alertstate="firing", instance="a", job="highwater", listener="SSL", severity="warning"}'
+            value: 1
+
   - name: a job of brokers needs no active controller
     interval: 1m
     input_series:

@@ -31,9 +31,12 @@ pub(crate) fn listed(items: impl IntoIterator<Item = impl ToString>) -> String {
     }
 }
 
-/// Such as `broker 2 and broker 3`.
+/// Such as `broker 1, broker 2 and broker 3`.
 pub(crate) fn brokers<'a>(ids: impl IntoIterator<Item = &'a i32>) -> String {
-    Vec::from_iter(ids.into_iter().map(|id| format!("broker {id}"))).join(" and ")
+    match &Vec::from_iter(ids.into_iter().map(|id| format!("broker {id}")))[..] {
+        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        one => one.concat(),
+    }
 }
 
 /// All of the sorted `numbers`, such as `0-3,7`.

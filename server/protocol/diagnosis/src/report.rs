@@ -49,7 +49,7 @@ pub struct Report {
     /// The answers to [`Query::places`](crate::Query::places).
     #[serde(deserialize_with = "known_items")]
     pub stored: Vec<Stored>,
-    /// `None` from a broker of release 0.1.33 or earlier.
+    /// `None` from a broker of release 0.1.32 or earlier.
     pub replicas: Option<Replicas>,
     pub certificates: Vec<Certificate>,
     /// The caller may add the reports of fenced brokers here. They serve no clients, so only their replicas count.

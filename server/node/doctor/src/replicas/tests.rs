@@ -1,1 +1,227 @@
+use highwater_diagnosis::Certificate;
+use highwater_diagnosis::outages::{Outages, TopicOutage, Trouble};
+use highwater_diagnosis::replicas::{Disk, Replicas};
 
+use super::*;
+use crate::{Cause, Finding, Scope, by_cause, examine};
+
+/// Partition 0 of each topic is on the brokers 1 to 3, with `min.insync.replicas=2`. 1 leads, and 3 is out of sync.
+struct World {
+    topics: Vec<&'static str>,
+    state: PartitionState,
+    /// The brokers that answer.
+    own: BTreeMap<i32, OwnReplica>,
+    away_ms: BTreeMap<i32, u64>,
+}
+
+impl World {
+    fn new() -> Self {
+        let replica = |log_end| OwnReplica {
+            log_end: Some(log_end),
+            high_watermark: Some(log_end.min(120)),
+            ..OwnReplica::default()
+        };
+        let mut own = BTreeMap::from([(1, replica(125)), (2, replica(120)), (3, replica(87))]);
+        own.get_mut(&1).unwrap().follower_ends = [(2, 120), (3, 87)].into();
+        Self {
+            topics: vec!["t"],
+            state: PartitionState {
+                leader: Some(1),
+                min_isr: Some(2),
+                replicas: vec![1, 2, 3],
+                isr: vec![1, 2],
+                absent_ms: [(3, 240_000)].into(),
+                ..PartitionState::default()
+            },
+            own,
+            away_ms: BTreeMap::new(),
+        }
+    }
+
+    fn hinder(&mut self, broker: i32, kind: HindranceKind) {
+        let detail = "/data".to_owned();
+        self.own.get_mut(&broker).unwrap().hindrance = Some(Hindrance { kind, detail });
+    }
+
+    /// The lag of broker 3 is 38 now.
+    fn had_lag(&mut self, records: i64, age_ms: u64) {
+        let earlier = EarlierLag {
+            records: Some(records),
+            age_ms,
+        };
+        self.own
+            .get_mut(&1)
+            .unwrap()
+            .earlier_lags
+            .insert(3, earlier);
+    }
+
+    fn stop(&mut self, broker: i32, away_ms: u64) {
+        self.own.remove(&broker);
+        self.away_ms.insert(broker, away_ms);
+    }
+
+    fn reports(&self) -> Vec<Report> {
+        let outages = self.topics.iter().map(|&topic| TopicOutage {
+            topic: topic.to_owned(),
+            trouble: match (self.state.leader, self.state.isr.len()) {
+                (None, _) => Trouble::NoLeader,
+                (_, ..2) => Trouble::UnderMinIsr,
+                _ => Trouble::UnderReplicated,
+            },
+            partitions: vec![0],
+            count: 1,
+            min_isr: 2,
+            missing: [3].into(),
+            group: None,
+        });
+        let report = |(&broker, own): (&i32, &OwnReplica)| {
+            let state = PartitionState {
+                own: Some(own.clone()),
+                ..self.state.clone()
+            };
+            Report {
+                broker,
+                outages: Some(Outages {
+                    topics: outages.clone().collect(),
+                    ..Outages::default()
+                }),
+                replicas: Some(Replicas {
+                    topics: self
+                        .topics
+                        .iter()
+                        .map(|&topic| (topic.to_owned(), vec![state.clone()]))
+                        .collect(),
+                    away_ms: self.away_ms.clone(),
+                    ..Replicas::default()
+                }),
+                ..Report::default()
+            }
+        };
+        self.own.iter().map(report).collect()
+    }
+
+    fn third(&self) -> ReplicaStatus {
+        replicas(&self.reports()).remove(0).replicas.remove(2)
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        examine(&self.reports(), &Scope::default()).findings
+    }
+
+    fn causes(&self) -> Vec<Cause> {
+        self.findings()
+            .iter()
+            .map(|finding| finding.cause)
+            .collect()
+    }
+}
+
+#[test]
+fn a_replica_that_cannot_append_is_a_problem_at_once() {
+    let mut world = World::new();
+    assert_eq!(world.causes(), []);
+    world.hinder(3, HindranceKind::NoSpace);
+    let third = world.third();
+    assert_eq!((third.log_end_offset, third.behind), (Some(87), Some(38)));
+    assert_eq!(third.state, "out of sync for 4 min: no space left in /data");
+    assert_eq!(world.causes(), [Cause::ReplicaCannotAppend]);
+}
+
+#[test]
+fn a_lag_is_a_problem_if_it_has_not_shrunk_for_half_a_minute_outside_a_move() {
+    let mut world = World::new();
+    world.had_lag(638, 30_000);
+    assert!(world.third().state.ends_with("catching up by 20 records/s"));
+    assert_eq!(world.causes(), []);
+    world.had_lag(38, 29_000);
+    assert_eq!(world.causes(), []);
+    world.had_lag(38, 30_000);
+    assert_eq!(world.causes(), [Cause::ReplicaBehind]);
+    world.state.adding = vec![3];
+    assert_eq!(world.causes(), []);
+    (world.state.adding, world.state.observers) = (vec![], vec![3]);
+    assert!(world.causes().is_empty() && replicas(&world.reports())[0].is_healthy);
+}
+
+#[test]
+fn a_broker_is_a_problem_after_five_minutes_unless_it_is_being_drained() {
+    let mut world = World::new();
+    world.stop(3, 299_000);
+    assert_eq!(
+        (world.third().log_end_offset, world.causes()),
+        (Some(87), vec![])
+    );
+    world.stop(3, 300_000);
+    assert_eq!(world.causes(), [Cause::BrokerAway]);
+    world.state.removing = vec![3];
+    assert_eq!(world.causes(), []);
+}
+
+#[test]
+fn no_election_is_offered_while_a_running_broker_has_the_complete_log() {
+    let mut world = World::new();
+    (world.state.leader, world.state.isr, world.state.eligible) = (None, vec![], vec![1]);
+    world.hinder(1, HindranceKind::LogFailed);
+    let change = &world.findings()[0].change;
+    assert!(
+        change.contains("restart broker 1") && !change.contains("unclean"),
+        "{change}"
+    );
+    world.hinder(1, HindranceKind::LogUnavailable);
+    assert!(
+        world.findings()[0]
+            .change
+            .ends_with("unclean --topic t --partition 0")
+    );
+}
+
+#[test]
+fn people_get_one_outage_once_with_a_command_for_each_topic() {
+    let mut world = World::new();
+    world.topics = vec!["a", "b"];
+    (world.state.leader, world.state.isr, world.state.eligible) = (None, vec![], vec![1]);
+    world.stop(1, 600_000);
+    assert_eq!(world.causes(), [Cause::NoLeader; 2]);
+    let [merged] = &by_cause(&world.findings())[..] else {
+        panic!("one cause");
+    };
+    assert_eq!(merged.observed.matches("Missing: broker 1.").count(), 1);
+    let commands = merged
+        .change
+        .lines()
+        .filter(|line| line.starts_with("highwater "));
+    assert_eq!(
+        (commands.count(), merged.change.lines().count()),
+        (2, 4),
+        "{}",
+        merged.change
+    );
+}
+
+#[test]
+fn only_what_has_happened_to_a_node_is_a_problem() {
+    let examined = |days: i64, usable_bytes| {
+        let mut reports = World::new().reports();
+        reports[0].certificates.push(Certificate {
+            listener: "SSL".into(),
+            subject: "CN=authority".into(),
+            left_ms: days * 86_400_000,
+        });
+        reports[1].replicas.as_mut().unwrap().disks.push(Disk {
+            directory: "/data".into(),
+            total_bytes: 1000,
+            usable_bytes,
+        });
+        let examination = examine(&reports, &Scope::default());
+        let text = String::from_iter(examination.remarks.iter().map(Finding::sentence));
+        (
+            examination.findings.len(),
+            text.contains("CN=authority expires in 3 days"),
+            text.contains("/data on broker 2"),
+        )
+    };
+    assert_eq!(examined(31, 100), (0, false, false));
+    assert_eq!(examined(3, 99), (0, true, true));
+    assert_eq!(examined(-1, 100), (1, false, false));
+}

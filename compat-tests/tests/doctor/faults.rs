@@ -22,7 +22,7 @@ const FAULTS: &[Fault] = &[
     (1, "stop_broker", BROKER, &["no_leader", "orders", "Start broker 2"], "start_broker"),
     (2, "kill_broker", BROKER, &["too_few_replicas", "orders", "Missing: broker 2", "Start broker 2"], "start_broker"),
     (1, "pause_broker", BROKER, &["no_leader", "orders", "Missing: broker 2", "a broker that hangs"], "resume_broker"),
-    (2, "hold_follower", FOLLOWER, &["too_few_replicas", "orders", "logged by broker 3"], "release_follower"),
+    (2, "hold_follower", FOLLOWER, &["too_few_replicas", "orders", "replica on broker 3", "logged by broker 2"], "release_follower"),
     (3, "hold_follower", FOLLOWER, &["orders", "out of sync", "broker 3"], "release_follower"),
     (3, "cut_link", r#"{"broker": 2, "peer": "clients"}"#, &[r#""broker":2"#, r#""is_fenced":false"#], "heal_links"),
     (3, "cut_link", r#"{"broker": 2, "peer": "brokers"}"#, &["too_few_replicas", "orders"], "heal_links"),

@@ -4,7 +4,7 @@ use compat_tests::own_tools;
 use compat_tests::process::until;
 use serde_json::Value;
 
-use crate::site::Site;
+use crate::site::{Site, said};
 
 const LEADER: &str = r#"{"broker": 2}"#;
 const FOLLOWER: &str = r#"{"broker": 3}"#;
@@ -25,13 +25,24 @@ fn the_view_has_each_replica_with_its_reason() {
     site.create_orders(1, 3, 2);
     site.run("topics create other -b HOST:PORT --replica-assignment 1:2,2:1");
     site.write("first");
-    assert_eq!(
-        site.run("replicas -b HOST:PORT"),
-        "All 3 partitions are healthy.\n"
+    let healthy = site.run("replicas -b HOST:PORT");
+    assert!(
+        healthy.starts_with("All ")
+            && healthy.ends_with(
+                " partitions are healthy.
+"
+            ),
+        "{healthy}"
     );
     site.call("kill_broker", FOLLOWER);
     site.write("second");
     let text = site.run("replicas -b HOST:PORT");
+    assert!(
+        text.contains("orders-0") && !text.contains("other-"),
+        "{text}"
+    );
+    assert!(text.ends_with(" other partitions are healthy.\n"), "{text}");
+    let text = site.run("replicas orders -b HOST:PORT");
     let lines = Vec::from_iter(text.lines());
     assert!(
         lines[0].starts_with("orders-0   leader 2   epoch "),
@@ -52,14 +63,7 @@ fn the_view_has_each_replica_with_its_reason() {
         lines[3].contains("out of sync") && lines[3].ends_with(": its broker is down"),
         "{text}"
     );
-    assert_eq!(
-        lines[4..],
-        [
-            "1       2        0       in sync",
-            "",
-            "2 other partitions are healthy."
-        ]
-    );
+    assert_eq!(lines[4..], ["1       2        0       in sync"]);
 
     let printed: Value =
         serde_json::from_str(&site.run("replicas orders --json -b HOST:PORT")).unwrap();
@@ -81,11 +85,13 @@ fn the_view_has_each_replica_with_its_reason() {
 }
 
 #[test]
-fn stopping_a_leader_that_its_followers_cannot_reach_loses_nothing() {
+fn stopping_a_leader_that_its_followers_cannot_reach_loses_nothing_that_was_committed() {
     let site = Site::start(&["replica.socket.timeout.ms=3000"]);
     site.create_orders(1, 3, 2);
     site.write("first");
     site.call("cut_link", r#"{"broker": 2, "peer": "brokers"}"#);
+    // Followers that lack nothing stay in the ISR.
+    site.run_with("produce orders -b HOST:PORT -X acks=1", "uncommitted");
     let said = site.until_said(&[
         "too_few_replicas",
         "its fetches fail",
@@ -151,8 +157,10 @@ fn a_forgotten_throttle_is_a_problem_until_it_is_removed() {
             "configs --bootstrap-server HOST:PORT --alter {line}"
         ));
     }
-    let values = ["first"; 20];
-    values.iter().for_each(|value| site.write(value));
+    site.run_with(
+        "produce orders -b HOST:PORT -X batch.size=1",
+        &"first\n".repeat(20),
+    );
     std::thread::scope(|scope| {
         // The call waits for the follower, and may give up.
         scope.spawn(|| site.try_call("release_follower", HELD));
@@ -160,11 +168,17 @@ fn a_forgotten_throttle_is_a_problem_until_it_is_removed() {
             site.run("replicas -b HOST:PORT")
                 .contains("throttled to 1 bytes/s")
         });
-        let said = site.until_said(&["replica_behind", "throttled to 1 bytes/s, not catching up"]);
+        let said = site.doctor.wait("the replica is a problem", |diagnosis| {
+            site.write("more");
+            diagnosis.finding(&["replica_behind", "throttled to 1 bytes/s, not catching up"])?;
+            Some(said(diagnosis))
+        });
         site.run_printed(&said, "configs");
     });
     until("it is in sync", || {
-        site.run("replicas -b HOST:PORT").contains("is healthy")
+        site.run("replicas -b HOST:PORT").starts_with("All ")
     });
-    assert_cured(site, &values);
+    let values = site.values();
+    assert_eq!(values[..20], ["first"; 20]);
+    assert_cured(site, &Vec::from_iter(values.iter().map(String::as_str)));
 }

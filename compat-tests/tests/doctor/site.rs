@@ -53,20 +53,17 @@ impl Site {
         ));
     }
 
-    /// The status and the answer of a call of the control API.
-    pub(crate) fn try_call(&self, name: &str, arguments: &str) -> (u16, Value) {
+    /// A call of the control API.
+    pub(crate) fn try_call(&self, name: &str, arguments: &str) -> anyhow::Result<Value> {
         let mut control = HttpClient::connect(&self.control).unwrap();
-        let response = control
-            .call(&format!("POST /api/{name}"), arguments)
-            .unwrap();
-        (response.status, response.json().unwrap())
+        control
+            .call(&format!("POST /api/{name}"), arguments)?
+            .json()
     }
 
     #[track_caller]
     pub(crate) fn call(&self, name: &str, arguments: &str) -> Value {
-        let (status, answer) = self.try_call(name, arguments);
-        assert_eq!(status, 200, "{name}: {answer}");
-        answer
+        self.try_call(name, arguments).expect(name)
     }
 
     /// Runs `highwater` with the words of `line`, and returns what it prints.
@@ -76,7 +73,7 @@ impl Site {
     }
 
     #[track_caller]
-    fn run_with(&self, line: &str, input: &str) -> String {
+    pub(crate) fn run_with(&self, line: &str, input: &str) -> String {
         let line = line.replace("HOST:PORT", &self.bootstrap);
         let words = Vec::from_iter(line.split(' '));
         let run = own_tools::run(words[0], &words[1..], input.as_bytes()).unwrap();

@@ -14,7 +14,10 @@ pub enum Obstacle {
     /// The log could not be opened.
     LogUnavailable(String),
     AppendFails(String),
+    /// The leader gives no answer.
     FetchFails(String),
+    /// It answers with an error, or with damaged records.
+    FetchRefused(String),
 }
 
 /// The state of one replica on this broker.

@@ -212,7 +212,7 @@ impl Fetcher {
                 );
                 self.go_on_at_log_end(answered);
                 self.back_off(answered);
-                let obstacle = Obstacle::FetchFails(FollowError::Corrupt(reason).to_string());
+                let obstacle = Obstacle::FetchRefused(FollowError::Corrupt(reason).to_string());
                 self.followed.on_setback(&answered.followed, obstacle);
             }
             FollowError::Storage(error) if error.is_shortage() => {
@@ -270,7 +270,7 @@ impl Fetcher {
         self.update(answered, |state| state.on_back_off(until_ms));
         let topic_partition = answered.followed.partition.topic_partition();
         let (leader, leader_epoch) = (self.leader, answered.sent.leader_epoch);
-        let obstacle = Obstacle::FetchFails(format!("broker {leader} answers with {error}"));
+        let obstacle = Obstacle::FetchRefused(format!("broker {leader} answers with {error}"));
         self.followed.on_setback(&answered.followed, obstacle);
         // The endpoint logs a missing authorization itself, once for all partitions.
         if matches!(error, LeaderError::Other(code) if code != TOPIC_AUTHORIZATION_FAILED) {

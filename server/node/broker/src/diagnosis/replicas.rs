@@ -188,6 +188,7 @@ fn hindrance(obstacle: Obstacle) -> Hindrance {
         Obstacle::LogFailed(error) => (HindranceKind::LogFailed, error),
         Obstacle::LogUnavailable(error) => (HindranceKind::LogUnavailable, error),
         Obstacle::AppendFails(error) => (HindranceKind::AppendFails, error),
+        Obstacle::FetchRefused(error) => (HindranceKind::FetchRefused, error),
         Obstacle::FetchFails(error) => (HindranceKind::FetchFails, error),
     };
     Hindrance {

@@ -97,6 +97,11 @@ fn remedy(
         ),
         Some(LogUnavailable) => format!("Restore the log directories, and restart {these}."),
         Some(AppendFails) => format!("Read the errors logged by {these}."),
+        Some(FetchFails)
+            if !leaders.is_empty() && group.iter().all(|(_, status)| !status.more.is_cut_off) =>
+        {
+            format!("If this lasts, read the errors logged by {leaders}, the leader.")
+        }
         Some(FetchFails) if !leaders.is_empty() => format!(
             "Check the network from {these} to {leaders}, and the advertised.listeners of {leaders} for inter.broker.listener.name."
         ),
@@ -161,7 +166,7 @@ pub(crate) fn below_minimum(partitions: &[&PartitionReplicas]) -> Sentences {
 fn has_successors(partition: &PartitionReplicas) -> bool {
     let followers = partition.replicas.iter().filter(|status| {
         matches!(status.role, ReplicaRole::OutOfSync | ReplicaRole::Eligible)
-            && status.reason == Some(ReplicaReason::FetchFails)
+            && status.more.is_cut_off
     });
     (followers.clone()).any(|status| status.role == ReplicaRole::Eligible)
         && Some(followers.count()) >= partition.min_insync_replicas

@@ -62,6 +62,8 @@ pub(crate) struct More {
     /// A reassignment takes it away.
     pub(crate) is_leaving: bool,
     pub(crate) is_throttled: bool,
+    /// Its fetches get no answer.
+    pub(crate) is_cut_off: bool,
 }
 
 /// A replica's place in its partition, by the metadata.
@@ -307,6 +309,8 @@ impl Partition<'_> {
                 away_ms: away_ms.unwrap_or(0),
                 is_last_known: self.state.last_known.contains(&broker),
                 is_leaving,
+                is_cut_off: hindrance
+                    .is_some_and(|hindrance| hindrance.kind == HindranceKind::FetchFails),
                 is_throttled: own.is_some_and(|own| own.throttle.is_some()),
             },
         }
@@ -320,7 +324,9 @@ fn hindered(Hindrance { kind, detail }: &Hindrance) -> (ReplicaReason, String) {
         HindranceKind::LogFailed => (ReplicaReason::LogFailed, "its log has failed", ": "),
         HindranceKind::LogUnavailable => (ReplicaReason::LogUnavailable, "it has no log", ": "),
         HindranceKind::AppendFails => (ReplicaReason::AppendFails, "it cannot append", ": "),
-        HindranceKind::FetchFails => (ReplicaReason::FetchFails, "its fetches fail", ": "),
+        HindranceKind::FetchFails | HindranceKind::FetchRefused => {
+            (ReplicaReason::FetchFails, "its fetches fail", ": ")
+        }
     };
     let joint = if detail.is_empty() { "" } else { joint };
     (

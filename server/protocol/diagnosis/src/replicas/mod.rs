@@ -106,9 +106,11 @@ pub enum HindranceKind {
     /// Could not be opened.
     LogUnavailable,
     AppendFails,
+    /// The leader gives no answer.
+    FetchFails,
     /// Also stands for the kinds of later releases.
     #[serde(other)]
-    FetchFails,
+    FetchRefused,
 }
 
 /// The file system of a log directory.

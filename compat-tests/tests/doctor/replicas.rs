@@ -85,6 +85,16 @@ fn the_view_has_each_replica_with_its_reason() {
 }
 
 #[test]
+fn an_observer_of_a_new_and_idle_topic_is_healthy() {
+    let site = Site::start(&[]);
+    site.run("topics create seen -b HOST:PORT --partitions 24 --replication-factor 3 --config highwater.observer.replicas=3");
+    until("all are healthy", || {
+        site.run("replicas -b HOST:PORT").starts_with("All ")
+    });
+    site.stop();
+}
+
+#[test]
 fn stopping_a_leader_that_its_followers_cannot_reach_loses_nothing_that_was_committed() {
     let site = Site::start(&["replica.socket.timeout.ms=3000"]);
     site.create_orders(1, 3, 2);

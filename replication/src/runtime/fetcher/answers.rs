@@ -159,6 +159,7 @@ impl Fetcher {
     ) {
         match appended {
             Ok(appended) => {
+                answered.followed.on_answered();
                 if appended.size_bytes > 0 {
                     answered.followed.on_log_written();
                 }

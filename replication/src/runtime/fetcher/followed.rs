@@ -37,9 +37,15 @@ pub(super) struct Followed {
     /// The last append has failed for lack of space, descriptors or memory. Until one succeeds, the
     /// fetches [tell the leader so](crate::state::follower::ROOM_TAG).
     pub(super) is_blocked: AtomicBool,
+    /// No answer has been carried out since the last error.
+    is_set_back: AtomicBool,
 }
 
 impl Followed {
+    pub(super) fn on_answered(&self) {
+        self.is_set_back.store(false, Ordering::Relaxed);
+    }
+
     /// Notes that the log has taken a change, so that it no longer counts as blocked.
     pub(super) fn on_log_written(&self) {
         self.is_blocked.store(false, Ordering::Relaxed);
@@ -98,8 +104,8 @@ struct Entry {
     rank: u64,
     /// The log start offset when the last fetch was built.
     log_start_offset: i64,
-    /// The last error, with the fetch offset at which it came. It is over once that offset has moved.
-    setback: Option<Box<(Obstacle, i64)>>,
+    /// The last error.
+    setback: Option<Box<Obstacle>>,
 }
 
 impl FollowedPartitions {
@@ -305,14 +311,11 @@ impl FollowedPartitions {
         self.inner.lock().failure = failure;
     }
 
-    /// Notes an error of one partition at its present fetch position.
+    /// Notes an error of one partition, until it is [answered](Followed::on_answered) again.
     pub(super) fn on_setback(&self, followed: &Followed, obstacle: Obstacle) {
+        followed.is_set_back.store(true, Ordering::Relaxed);
         if let Some(entry) = self.inner.lock().entry(followed) {
-            let offset = entry
-                .state
-                .as_ref()
-                .map(|state| state.position().fetch_offset);
-            entry.setback = offset.map(|offset| Box::new((obstacle, offset)));
+            entry.setback = Some(Box::new(obstacle));
         }
     }
 
@@ -320,15 +323,13 @@ impl FollowedPartitions {
     pub(super) fn obstacle(&self, key: &Key, is_in_sync: bool) -> Option<Obstacle> {
         let inner = self.inner.lock();
         let entry = inner.entries.get(key)?;
-        let setback = || {
-            let (state, (obstacle, offset)) = (entry.state.as_ref()?, entry.setback.as_deref()?);
-            // Each change of leader brings refusals, and an idle partition's offset does not move after them.
-            let lasts = !is_in_sync
-                || state.is_failed()
-                || entry.followed.is_blocked.load(Ordering::Relaxed);
-            (lasts && state.position().fetch_offset == *offset).then(|| obstacle.clone())
-        };
-        (inner.failure.clone().map(Obstacle::FetchFails)).or_else(setback)
+        let followed = &entry.followed;
+        // Each change of leader brings a few refusals, which matter only once the replica has left the ISR.
+        let matters = !is_in_sync || entry.state.as_ref().is_some_and(FollowerState::is_failed);
+        let lasts = followed.is_blocked.load(Ordering::Relaxed)
+            || (matters && followed.is_set_back.load(Ordering::Relaxed));
+        let setback = entry.setback.as_deref().filter(|_| lasts);
+        (inner.failure.clone().map(Obstacle::FetchFails)).or_else(|| setback.cloned())
     }
 
     /// Calls `look` with the follower state of each partition that has been started.
@@ -356,6 +357,7 @@ impl Inner {
                 since_ms: now_ms,
                 woken: Arc::default(),
                 is_blocked: AtomicBool::new(false),
+                is_set_back: AtomicBool::new(false),
             }),
             state: None,
             is_in_slow_step: false,

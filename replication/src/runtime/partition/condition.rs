@@ -20,10 +20,9 @@ impl Partition {
     ) -> Condition {
         let (view, log) = (self.view.load(), &self.log);
         let is_in_sync = view.isr.contains(&self.context.local_broker());
-        // Followers and coordinators go on for a while on a disk that stops producers.
-        let is_stopped_when_full = !is_internal(&self.topic_partition.topic)
-            && view.leader.is_some()
-            && (view.is_leader() || !is_in_sync);
+        // Coordinators go on for a while on a disk that stops producers.
+        let is_stopped_when_full =
+            !is_internal(&self.topic_partition.topic) && view.leader.is_some();
         let obstacle = if let Some(failure) = log.failure() {
             Some(Obstacle::LogFailed(failure.to_string()))
         } else if log.is_disk_hung() {

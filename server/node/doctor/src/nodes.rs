@@ -35,9 +35,10 @@ fn certificates(reports: &[Report], has_expired: bool) -> Option<Finding> {
         ms if ms >= 2 * DAY_MS => counted(ms / DAY_MS, "day"),
         ms => duration(ms),
     };
-    let (severity, when) = match has_expired {
-        true => (Severity::Problem, format!("expired {span} ago")),
-        false => (Severity::Fact, format!("expires in {span}")),
+    let (severity, when) = if has_expired {
+        (Severity::Problem, format!("expired {span} ago"))
+    } else {
+        (Severity::Fact, format!("expires in {span}"))
     };
     let others = BTreeSet::from_iter(ending.clone().map(|(_, each)| &each.subject)).len() - 1;
     let others = match others {

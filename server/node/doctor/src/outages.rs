@@ -188,7 +188,7 @@ pub(crate) fn reasons_and_remedies(
                 sentences.push((Part::Remedy, text.to_owned()));
             }
         }
-        Trouble::UnderMinIsr => sentences.extend(advice::below_minimum(&partitions)),
+        Trouble::UnderMinIsr => sentences.extend(advice::below_minimum(cluster, &partitions)),
         Trouble::UnderReplicated | Trouble::SilentLeader => {
             sentences.retain(|(part, _)| *part < Part::Remedy)
         }
@@ -211,10 +211,7 @@ fn without_replicas(reports: &[Report], trouble: Trouble, missing: &BTreeSet<i32
     } else {
         vec![
             (Part::Reason, format!("Missing: {stopped}.")),
-            (
-                Part::Remedy,
-                format!("Start {stopped}, with the same log directories."),
-            ),
+            (Part::Remedy, advice::start(&stopped)),
         ]
     };
     if trouble == Trouble::UnderReplicated {
@@ -258,6 +255,23 @@ fn of_topic(cluster: &Cluster<'_>, outage: &TopicOutage) -> Option<Finding> {
     };
     let mut sentences =
         reasons_and_remedies(cluster, &outage.topic, outage.trouble, &outage.missing);
+    if outage.trouble == Trouble::NoLeader {
+        let mut examined = cluster
+            .partitions_of(&outage.topic)
+            .iter()
+            .filter(|partition| partition.leader.is_none())
+            .count();
+        // Brokers of an earlier release do not say who has the complete log.
+        if cluster
+            .reports
+            .iter()
+            .all(|report| report.replicas.is_none())
+        {
+            sentences.extend(advice::election(&outage.topic, &outage.partitions));
+            examined = outage.partitions.len();
+        }
+        sentences.extend((examined < outage.count).then(advice::again));
+    }
     sentences.extend([
         (Part::Subject, subject.to_string()),
         (Part::Effect, effect.to_owned()),
@@ -296,7 +310,7 @@ pub(crate) fn put_first(findings: Vec<Finding>) -> Vec<Finding> {
                 "This also affects at least {}.",
                 counted(more, "other topic")
             );
-            last.add_parts(vec![(Part::Effect, text)]);
+            last.add_parts(vec![(Part::Effect, text), advice::again()]);
         }
     }
     kept.extend(others);

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use highwater_diagnosis::text::shell_word;
 
 use super::{PartitionReplicas, ReplicaReason, ReplicaRole, ReplicaStatus};
+use crate::cluster::Cluster;
 use crate::finding::Part;
 use crate::words::{brokers, ranges};
 
@@ -38,11 +39,10 @@ pub(crate) fn troubled<'a>(partitions: &[&'a PartitionReplicas]) -> Vec<Troubled
 pub(crate) fn by_reason(topic: &str, troubled: &[Troubled<'_>]) -> Sentences {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for &(partition, status) in troubled {
-        let reason = status.reason.map(|reason| match reason {
-            ReplicaReason::NoAnswer => ReplicaReason::BrokerDown,
-            other => other,
-        });
-        groups.entry(reason).or_default().push((partition, status));
+        groups
+            .entry(status.reason)
+            .or_default()
+            .push((partition, status));
     }
     let mut sentences = Sentences::new();
     for (reason, group) in groups {
@@ -82,9 +82,10 @@ fn remedy(
         group.iter().filter_map(|(partition, _)| partition.leader),
     ));
     let text = match reason {
-        Some(BrokerDown | NoAnswer) => {
-            format!("Start {these}, with the same log directories. Restart a broker that hangs.")
-        }
+        Some(BrokerDown) => start(these),
+        Some(NoAnswer) => format!(
+            "Check the processes of {these}. If they run, ask again from a machine that reaches them."
+        ),
         Some(Fenced) => format!(
             "Unless it is restarting, check the network between {these} and the controllers."
         ),
@@ -116,6 +117,10 @@ fn remedy(
     vec![(Part::Remedy, text)]
 }
 
+pub(crate) fn start(brokers: &str) -> String {
+    format!("Start {brokers}, with the same log directories. Restart a broker that hangs.")
+}
+
 fn lift_throttle(topic: &str, group: &[Troubled<'_>]) -> Sentences {
     let at_follower = group.iter().any(|(_, status)| status.more.is_throttled);
     let mut replicas = group.iter().flat_map(|(partition, _)| &partition.replicas);
@@ -140,17 +145,17 @@ fn lift_throttle(topic: &str, group: &[Troubled<'_>]) -> Sentences {
 }
 
 /// The ways to let writes through without waiting for the replicas, in `partitions` that are below their minimum.
-pub(crate) fn below_minimum(partitions: &[&PartitionReplicas]) -> Sentences {
+pub(crate) fn below_minimum(cluster: &Cluster<'_>, partitions: &[&PartitionReplicas]) -> Sentences {
     let mut sentences = Sentences::new();
-    let cut_off = partitions
+    let leader = partitions
         .iter()
-        .filter(|partition| has_successors(partition));
-    let cut_off = BTreeSet::from_iter(cut_off.filter_map(|partition| partition.leader));
-    // If several leaders are out of reach, the fault is hardly theirs, and the cluster cannot spare them.
-    if let [leader] = Vec::from_iter(cut_off)[..] {
+        .find(|partition| has_successors(partition))
+        .and_then(|partition| partition.leader);
+    if let Some(leader) = leader.filter(|leader| can_spare(cluster, *leader)) {
         let text = format!(
             "Or stop broker {leader}, so that a follower with all committed records leads. That loses only what was \
-             written with acks=1 or acks=0 since the followers fell behind."
+             written with acks=1 or acks=0 since the followers fell behind, and partitions of which it has the only \
+             complete replica are offline until it is back."
         );
         sentences.push((Part::Remedy, text));
     }
@@ -160,6 +165,24 @@ pub(crate) fn below_minimum(partitions: &[&PartitionReplicas]) -> Sentences {
         sentences.push((Part::Remedy, text.to_owned()));
     }
     sentences
+}
+
+/// Whether `leader` is the only broker that cannot be reached, and the quorum would go on without it.
+fn can_spare(cluster: &Cluster<'_>, leader: i32) -> bool {
+    let is_another_lost = cluster.partitions.iter().any(|partition| {
+        let mut replicas = partition.replicas.iter();
+        replicas.any(|status| {
+            status.is_down()
+                || (status.more.is_cut_off
+                    && partition.leader != Some(leader)
+                    && status.broker != leader)
+        })
+    });
+    let mut quorums = cluster.reports.iter().flat_map(|report| &report.outages);
+    !is_another_lost
+        && !quorums.any(|quorum| {
+            quorum.lacks_controller || (quorum.voters.len() < 3 && quorum.voters.contains(&leader))
+        })
 }
 
 /// Whether the followers that cannot fetch from the leader would be enough without it.
@@ -172,11 +195,11 @@ fn has_successors(partition: &PartitionReplicas) -> bool {
         && Some(followers.count()) >= partition.min_insync_replicas
 }
 
-/// Whether the leader could take writes, but too few brokers answer to meet the minimum.
+/// Whether the leader could take writes, but too few brokers run to meet the minimum.
 fn lacks_brokers(partition: &PartitionReplicas) -> bool {
     let mut replicas = partition.replicas.iter();
     let running = (replicas.clone())
-        .filter(|status| status.answers() && status.role != ReplicaRole::Observer);
+        .filter(|status| !status.is_down() && status.role != ReplicaRole::Observer);
     Some(running.count()) < partition.min_insync_replicas
         && replicas.any(|status| status.role == ReplicaRole::Leader && status.reason.is_none())
 }
@@ -184,7 +207,7 @@ fn lacks_brokers(partition: &PartitionReplicas) -> bool {
 /// Whether only an unclean election can give `partition` a leader while its other brokers stay away.
 pub(crate) fn needs_election(partition: &PartitionReplicas) -> bool {
     let mut running = (partition.replicas.iter())
-        .filter(|status| status.answers() && status.role != ReplicaRole::Observer);
+        .filter(|status| !status.is_down() && status.role != ReplicaRole::Observer);
     let has_complete_log = |status: &ReplicaStatus| match status.reason {
         Some(ReplicaReason::LogUnavailable) => false,
         Some(ReplicaReason::LogFailed | ReplicaReason::DiskHangs) if status.more.is_last_known => {
@@ -192,7 +215,21 @@ pub(crate) fn needs_election(partition: &PartitionReplicas) -> bool {
         }
         _ => matches!(status.role, ReplicaRole::InSync | ReplicaRole::Eligible),
     };
-    running.clone().next().is_some() && !running.any(has_complete_log)
+    let can_lead = |status: &ReplicaStatus| {
+        !matches!(
+            status.reason,
+            Some(ReplicaReason::LogFailed | ReplicaReason::DiskHangs)
+        )
+    };
+    running.clone().any(can_lead) && !running.any(has_complete_log)
+}
+
+/// For a finding that has had no room for all that is affected.
+pub(crate) fn again() -> (Part, String) {
+    (
+        Part::Remedy,
+        "Not all partitions are covered here, so run the doctor again afterwards.".to_owned(),
+    )
 }
 
 /// The unclean election of exactly these partitions.

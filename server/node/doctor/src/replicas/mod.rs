@@ -54,7 +54,7 @@ pub struct ReplicaStatus {
 pub(crate) struct More {
     /// The reason in words.
     pub(crate) why: String,
-    /// It is no part of a move, and its lag has not shrunk for [`STALL_MS`].
+    /// Its lag has not shrunk for [`STALL_MS`]. In a move, that counts only with an error.
     pub(crate) is_stalled: bool,
     pub(crate) away_ms: u64,
     /// It was in sync last, but may have lost records since.
@@ -107,11 +107,8 @@ pub enum ReplicaReason {
 }
 
 impl ReplicaStatus {
-    pub(crate) fn answers(&self) -> bool {
-        !matches!(
-            self.reason,
-            Some(ReplicaReason::BrokerDown | ReplicaReason::NoAnswer)
-        )
+    pub(crate) fn is_down(&self) -> bool {
+        self.reason == Some(ReplicaReason::BrokerDown)
     }
 }
 
@@ -289,6 +286,7 @@ impl Partition<'_> {
             state = format!("{state}: {why}");
         }
         let is_leaving = self.state.removing.contains(&broker);
+        let has_to_keep_up = matches!(role, OutOfSync | Eligible) && !is_leaving;
         // Without a controller, no replica can join an ISR.
         let may_join =
             (self.state.leader).is_some_and(|id| !self.brokers.without_controller.contains(&id));
@@ -303,9 +301,8 @@ impl Partition<'_> {
             more: More {
                 why,
                 is_stalled: trend == Trend::Stalled
-                    && matches!(role, OutOfSync | Eligible)
-                    && !is_leaving
-                    && may_join,
+                    && may_join
+                    && (has_to_keep_up || hindrance.is_some()),
                 away_ms: away_ms.unwrap_or(0),
                 is_last_known: self.state.last_known.contains(&broker),
                 is_leaving,

@@ -140,6 +140,9 @@ fn a_lag_is_a_problem_if_it_has_not_shrunk_for_half_a_minute_outside_a_move() {
     assert_eq!(world.causes(), [Cause::ReplicaBehind]);
     world.state.adding = vec![3];
     assert_eq!(world.causes(), []);
+    world.hinder(3, HindranceKind::FetchFails);
+    assert_eq!(world.causes(), [Cause::ReplicaBehind]);
+    world.own.get_mut(&3).unwrap().hindrance = None;
     (world.state.adding, world.state.observers) = (vec![], vec![3]);
     assert!(world.causes().is_empty() && replicas(&world.reports())[0].is_healthy);
 }
@@ -174,6 +177,38 @@ fn no_election_is_offered_while_a_running_broker_has_the_complete_log() {
             .change
             .ends_with("unclean --topic t --partition 0")
     );
+}
+
+#[test]
+fn brokers_that_only_the_doctor_cannot_reach_are_not_missing() {
+    let mut world = World::new();
+    world.state.isr = vec![1];
+    world.own.retain(|broker, _| *broker == 1);
+    let text = world.findings()[0].sentence();
+    assert!(
+        !text.contains("Missing") && !text.contains("Lowering"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_leader_is_to_be_stopped_only_if_no_other_is_out_of_reach() {
+    let mut world = World::new();
+    world.topics = vec!["a", "b"];
+    (world.state.isr, world.state.eligible) = (vec![1], vec![2, 3]);
+    world.hinder(2, HindranceKind::FetchFails);
+    world.hinder(3, HindranceKind::FetchFails);
+    let offers = |reports: &[Report]| {
+        examine(reports, &Scope::default()).findings[0]
+            .change
+            .contains("Or stop broker 1")
+    };
+    let mut reports = world.reports();
+    assert!(offers(&reports));
+    for replicas in reports.iter_mut().flat_map(|report| &mut report.replicas) {
+        replicas.topics.get_mut("b").unwrap()[0].leader = Some(2);
+    }
+    assert!(!offers(&reports));
 }
 
 #[test]

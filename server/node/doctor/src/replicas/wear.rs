@@ -77,7 +77,7 @@ fn finding(topic: &str, cause: Cause, troubled: &[Troubled<'_>]) -> Finding {
     let mut sentences = vec![(Part::Subject, subject)];
     sentences.extend(by_reason(topic, troubled));
     if cause == Cause::BrokerAway {
-        let text = "If a broker is gone for good, move its replicas to the others with `highwater rebalance --drain ID`.";
+        let text = "If a broker is gone for good, start a new one with its node.id, the cluster's CLUSTER_ID and empty log directories, which copies the replicas.";
         sentences.push((Part::Remedy, text.to_owned()));
     }
     let who = "the producers and consumers of these partitions".to_owned();

@@ -32,7 +32,7 @@ pub(super) async fn survey(bootstrap: Vec<Direct>, scope: &Scope) -> (Survey, Ve
     let mut survey = Survey::of(&answers);
     if let (Some(cluster), Some(settings)) = (cluster_of(&answers), settings) {
         let patience = patience_with_fenced(began.elapsed()).min(MAX_PATIENCE);
-        let fenced = of_fenced(&survey, cluster, &settings, patience).await;
+        let fenced = of_fenced(&answers, cluster, &settings, patience).await;
         if let Some(first) = survey.reports.first_mut() {
             first.fenced = fenced;
         }
@@ -43,19 +43,22 @@ pub(super) async fn survey(bootstrap: Vec<Direct>, scope: &Scope) -> (Survey, Ve
     (survey, connections)
 }
 
-/// The reports of the fenced brokers that run. They know why their replicas are out of sync.
+/// The reports of the fenced brokers that run and have not been asked. They know why their replicas are out of sync.
 async fn of_fenced(
-    survey: &Survey,
+    answers: &[Answer],
     cluster: &DescribeClusterResponse,
     settings: &Direct,
     patience: Duration,
 ) -> Vec<Report> {
-    let fenced = cluster.brokers.iter().filter(|broker| {
-        broker.is_fenced
-            && (survey.reports.iter()).all(|report| report.broker != broker.broker_id.0)
-    });
+    let fenced = cluster.brokers.iter().filter(|broker| broker.is_fenced);
     let reports = fenced.map(async |broker| {
         let direct = settings.at(&broker.host, broker.port.try_into().ok()?);
+        if answers
+            .iter()
+            .any(|answer| answer.address == direct.address())
+        {
+            return None;
+        }
         let call =
             direct.call_unwatched(0..=FENCED_FROM, |_| transport::request(&Query::default()));
         let response = timeout(patience, call).await.ok()?.ok()?;

@@ -28,6 +28,19 @@ pub(super) fn base_offsets(dir: &Path) -> Vec<i64> {
     offsets
 }
 
+/// Whether a truncation to `offset` has been cut short in a log that still ends at `end_offset`: it has saved the
+/// batches at `offset`, and removed a later segment.
+pub(super) fn has_unfinished_truncation(dir: &Path, offset: i64, end_offset: i64) -> bool {
+    let saved = names(dir).filter_map(|name| {
+        let (first, time) = name.strip_suffix(".truncated")?.split_once(".log.")?;
+        Some((first.parse::<i64>().ok()?, time.to_owned()))
+    });
+    let saved = Vec::from_iter(saved);
+    let has_removed =
+        |time| (saved.iter()).any(|(first, other)| other == time && *first >= end_offset);
+    offset < end_offset && (saved.iter()).any(|(first, time)| *first == offset && has_removed(time))
+}
+
 /// Whether the first segment is the placeholder that a start puts where it has found the first segments removed.
 pub(super) fn has_lost_head(dir: &Path) -> bool {
     let first = base_offsets(dir).first().map(|it| segment_path(dir, *it));

@@ -436,9 +436,11 @@ impl PartitionHistory {
                 // At or below the first segment it vouches for no record.
                 .filter(|point| files::base_offsets(dir).first() < Some(point))
                 .map_or(0, |point| point.min(tail.end_offset));
+            let truncated_to = (checkpoints.recovery_point)
+                .filter(|point| files::has_unfinished_truncation(dir, *point, tail.end_offset));
             self.replicas.entry(node).or_default().kept = Some(Kept {
                 start_offset: checkpoints.log_start_offset.unwrap_or(0),
-                end_offset: tail.end_offset,
+                end_offset: truncated_to.unwrap_or(tail.end_offset),
                 flushed_offset,
             });
             // The files may still hold what recovery has to drop.

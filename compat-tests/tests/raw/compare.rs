@@ -34,6 +34,18 @@ const KNOWN_DIFFERENCES: &[(ApiKey, &str, &str, &str)] = &[
         "ours says so in words",
     ),
     (
+        ApiKey::DescribeConfigs,
+        "broker, some",
+        "theirs value: Some(\"3000\")",
+        "Kafka's default of group.initial.rebalance.delay.ms",
+    ),
+    (
+        ApiKey::DescribeConfigs,
+        "broker, some",
+        "ours   value: Some(\"150\")",
+        "our default of it",
+    ),
+    (
         ApiKey::DescribeQuorum,
         "*",
         "*",
@@ -115,7 +127,10 @@ fn normalised(reply: &str) -> String {
                 "endpoint_information_epoch: ANY",
             ),
             ("session_id: [1-9-][0-9]*", "session_id: SESSION"),
-            (r"producer_id: ProducerId\([0-9]+\)", "producer_id: SOME"),
+            (
+                r"producer_id: (ProducerId\([0-9]+\)|[0-9]+)",
+                "producer_id: SOME",
+            ),
             (r"(, )?unknown_tagged_fields: \{\}", ""),
         ]
         .into_iter()
@@ -220,7 +235,7 @@ fn both_brokers_answer_the_same_field_by_field() {
         let theirs = theirs
             .get(&question)
             .unwrap_or_else(|| panic!("{question} is not recorded"));
-        let lines: Vec<String> = difference(&fields(ours), &fields(theirs))
+        let lines: Vec<String> = difference(&fields(ours), &fields(&normalised(theirs)))
             .into_iter()
             .filter(|line| !is_known(api, name, line))
             .collect();

@@ -65,7 +65,10 @@ fn without_particulars(reply: &str) -> String {
             r#"(port: |session_id: |cluster_id: |_time_ms: )(Some\()?("[^"]*"|[1-9][0-9]*)\)?|[0-9a-f-]{36}"#,
         )
     });
-    let reply = reply
+    // Highwater's first producer id is random, and Apache Kafka's is 0.
+    static PRODUCER_ID: LazyLock<Regex> = LazyLock::new(|| pattern("producer_id: [0-9]+"));
+    let reply = PRODUCER_ID
+        .replace_all(reply, "producer_id: 0")
         .replace(", unknown_tagged_fields: {}", "")
         .replace("00000000-0000-0000-0000-000000000000", "NIL");
     let reply = MESSAGE.replace_all(&reply, |found: &regex::Captures<'_>| {

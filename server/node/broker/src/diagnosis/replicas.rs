@@ -38,8 +38,8 @@ fn absent(partition: &PartitionImage) -> impl Iterator<Item = BrokerId> {
 /// The brokers that have replicas and are not active.
 fn away(image: &ClusterImage) -> BTreeSet<i32> {
     let partitions = image.topics().flat_map(|topic| &topic.partitions);
-    let brokers = BTreeSet::from_iter(partitions.flat_map(|partition| &partition.replicas));
-    let away = brokers.into_iter().filter(|id| !image.is_active(**id));
+    let brokers = partitions.flat_map(|partition| &partition.replicas);
+    let away = brokers.filter(|id| !image.is_active(**id));
     away.map(|id| id.0).collect()
 }
 

@@ -17,12 +17,11 @@ use highwater_broker::log_dirs;
 use highwater_config::{
     BrokerConfig, INITIAL_RECORDS, INITIAL_SCHEMAS, Origin, Sources, StaticConfig, parse_properties,
 };
+use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_storage::log_manager::is_in_use;
 use tokio::sync::mpsc;
 
 use self::children::{Node, NodeEvent, print_line};
-use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
-
 use self::folder::StoredCluster;
 use self::outage::{Outages, PROBE_INTERVAL};
 use self::plan::{

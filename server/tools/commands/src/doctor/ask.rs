@@ -9,6 +9,7 @@ use highwater_diagnosis::text::quoted;
 use highwater_diagnosis::{Query, Report, transport};
 use highwater_doctor::{Scope, follow_up};
 use highwater_host::clock;
+use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{DescribeClusterResponse, ListGroupsRequest};
 use tokio::time::timeout;
 
@@ -19,6 +20,11 @@ pub(crate) const FENCED_FROM: i16 = 2;
 
 /// A broker that hangs makes a survey long, and says nothing of the distance.
 const MAX_PATIENCE: Duration = Duration::from_secs(8);
+
+/// A connection to the address that `broker` advertises, with the settings of a `known` one.
+pub(crate) fn connection_to(known: &Direct, broker: &DescribeClusterBroker) -> Option<Direct> {
+    Some(known.at(&broker.host, broker.port.try_into().ok()?))
+}
 
 /// How long to wait for a fenced broker, which has often hung, if another has answered in the time `took`.
 pub(crate) fn patience_with_fenced(took: Duration) -> Duration {
@@ -52,7 +58,7 @@ async fn of_fenced(
 ) -> Vec<Report> {
     let fenced = cluster.brokers.iter().filter(|broker| broker.is_fenced);
     let reports = fenced.map(async |broker| {
-        let direct = settings.at(&broker.host, broker.port.try_into().ok()?);
+        let direct = connection_to(settings, broker)?;
         if answers
             .iter()
             .any(|answer| answer.address == direct.address())
@@ -80,9 +86,7 @@ async fn everywhere(mut connections: Vec<Direct>, query: &Query) -> (Vec<Answer>
     let others = brokers
         .filter(|broker| !broker.is_fenced)
         .filter_map(|broker| {
-            let other = connections
-                .first()?
-                .at(&broker.host, broker.port.try_into().ok()?);
+            let other = connection_to(connections.first()?, broker)?;
             asked.insert(other.address().to_owned()).then_some(other)
         });
     let others = Vec::from_iter(others);

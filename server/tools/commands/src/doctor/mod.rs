@@ -13,7 +13,7 @@ use highwater_cluster_client::admin::Direct;
 use highwater_doctor::{Finding, Scope, Section, Severity, examine, facts, is_thorough};
 use serde::Serialize;
 
-pub(crate) use self::ask::{FENCED_FROM, patience_with_fenced};
+pub(crate) use self::ask::{FENCED_FROM, connection_to, patience_with_fenced};
 use self::survey::{NotAsked, Survey};
 use crate::error::Exit;
 use crate::printable::Printable;

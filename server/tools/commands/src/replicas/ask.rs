@@ -16,7 +16,7 @@ use serde::Serialize;
 use tokio::time::timeout_at;
 
 use super::standard;
-use crate::doctor::{FENCED_FROM, patience_with_fenced};
+use crate::doctor::{FENCED_FROM, connection_to, patience_with_fenced};
 
 /// A broker that is not fenced, and has given no report.
 #[derive(Debug, Serialize)]
@@ -118,10 +118,6 @@ impl Asker {
         let silent = silent.collect();
         Ok((reports.into_values().collect(), silent))
     }
-}
-
-fn connection_to(known: &Direct, broker: &DescribeClusterBroker) -> Option<Direct> {
-    Some(known.at(&broker.host, broker.port.try_into().ok()?))
 }
 
 async fn with_connection(direct: Arc<Direct>, topic: Option<&str>) -> (Answer, Arc<Direct>) {

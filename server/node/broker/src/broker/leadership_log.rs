@@ -1,4 +1,4 @@
-//! Summaries of who leads, in place of a log line for each partition.
+//! Logs how many partitions a broker leads, and warns of those that stay without a leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

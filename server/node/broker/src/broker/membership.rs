@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::BrokerConfig;
-use highwater_controller::Controller;
+use highwater_controller::{Controller, replication_defaults};
 use highwater_host::{clock, task};
 use highwater_peer::alter_partition::PeerAlterPartition;
 use highwater_peer::directory_assignments::{send_assignments, tell_directories};
@@ -17,10 +17,10 @@ use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
-use super::leadership_log;
 use super::session::watch_session;
 use super::start_error::StartError;
 use super::wiring::BrokerRegistration;
+use super::{leadership_log, state_change};
 use crate::node::Broker;
 
 /// How long a broker that stops waits for others to take over what it leads.
@@ -120,6 +120,10 @@ impl Membership {
             .controllers
             .channel("directories", session_timeout(config));
         let lifecycle = Arc::clone(&self.lifecycle);
+        self.tasks.spawn(task::boxed(state_change::follow(
+            controller.publisher(),
+            replication_defaults(config),
+        )));
         replicas.start(peers(broker, config), &Handle::current());
         self.tasks.spawn(task::boxed(
             Arc::clone(&lifecycle).report_log_ends(Arc::clone(&replicas)),

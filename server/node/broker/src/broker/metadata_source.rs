@@ -21,6 +21,7 @@ use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::start_error::StartError;
+use super::state_change;
 use crate::node::Broker;
 
 /// How long one registration of a controller is tried.
@@ -188,7 +189,7 @@ impl MetadataSource {
 }
 
 /// Lets the ACLs count and checks the settings once this controller is active, or has replayed the registration of this
-/// run. What it had stored may be out of date.
+/// run. What it had stored may be out of date. A node that is no broker then logs the changes of the partitions.
 async fn on_caught_up(broker: Arc<Broker>, registration: ControllerRegistrationRequest) {
     let (controller, config) = (&broker.controller, &broker.config);
     let registered = controller.publisher().wait_for(|image| {
@@ -214,5 +215,7 @@ async fn on_caught_up(broker: Arc<Broker>, registration: ControllerRegistrationR
     // A node with both roles does it as a broker.
     if !config.current().quorum.roles.broker {
         warn_of_outranked_settings(config, &controller.image());
+        let defaults = replication_defaults(&config.current());
+        state_change::follow(publisher, defaults).await;
     }
 }

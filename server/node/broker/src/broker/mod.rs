@@ -14,6 +14,7 @@ mod running;
 mod session;
 mod start;
 mod start_error;
+mod state_change;
 mod wiring;
 
 #[doc(hidden)]

@@ -14,7 +14,8 @@ mod topics;
 pub use configs::{alter_configs, altered_resource, describe_configs};
 pub use groups::{alter_share_offsets, commit_offsets};
 use highwater_wire::strings::topic_name;
-use kafka_protocol::messages::{ApiVersionsRequest, TopicName};
+use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use kafka_protocol::messages::{ApiVersionsRequest, DescribeQuorumRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 pub use records::{EARLIEST, FETCH_BY_NAME, LATEST, fetch, list_offsets, produce};
 pub use topics::{
@@ -27,6 +28,15 @@ pub fn api_versions() -> ApiVersionsRequest {
     ApiVersionsRequest::default()
         .with_client_software_name(StrBytes::from_static_str("highwater"))
         .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
+}
+
+/// DescribeQuorum of the metadata log, which is the only partition of `topic`.
+#[doc(hidden)]
+pub fn describe_quorum(topic: &str) -> DescribeQuorumRequest {
+    let topic = TopicData::default()
+        .with_topic_name(topic_name(topic))
+        .with_partitions(vec![PartitionData::default()]);
+    DescribeQuorumRequest::default().with_topics(vec![topic])
 }
 
 /// Calls `topic` for each run of partitions that belong to the same topic.

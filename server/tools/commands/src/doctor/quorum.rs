@@ -7,13 +7,10 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
-use highwater_cluster_client::admin::Direct;
+use highwater_cluster_client::admin::{Direct, requests};
 use highwater_diagnosis::outages::Outages;
 use highwater_diagnosis::{Query, transport};
 use highwater_host::clock;
-use highwater_wire::strings::text;
-use kafka_protocol::messages::DescribeQuorumRequest;
-use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use tokio::time::sleep;
 
 /// Enough for an election between continents.
@@ -115,10 +112,7 @@ struct Heard {
 
 /// `None` while no active controller answers.
 async fn heard(broker: &Direct) -> Option<Heard> {
-    let topic = TopicData::default()
-        .with_topic_name(text(CLUSTER_METADATA_TOPIC).into())
-        .with_partitions(vec![PartitionData::default()]);
-    let request = |_| DescribeQuorumRequest::default().with_topics(vec![topic]);
+    let request = |_| requests::describe_quorum(CLUSTER_METADATA_TOPIC);
     let response = broker.call_unwatched(1..=1, request).await.ok()?;
     let quorum = response.topics.first()?.partitions.first()?;
     let mut times = Vec::from_iter(

@@ -9,13 +9,9 @@ use std::path::PathBuf;
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
-use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
+use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError, requests};
 use highwater_host::clock::now_ms;
-use highwater_wire::strings::topic_name;
-use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
-use kafka_protocol::messages::{
-    DescribeClusterRequest, DescribeQuorumRequest, DescribeQuorumResponse,
-};
+use kafka_protocol::messages::{DescribeClusterRequest, DescribeQuorumResponse};
 
 use crate::cluster_options::EitherBootstrap;
 
@@ -134,11 +130,7 @@ pub(super) async fn run(arguments: MetadataQuorumArguments, out: &mut dyn Write)
 }
 
 async fn quorum(cluster: &Cluster) -> Result<print::Quorum, KafkaError> {
-    let partition = PartitionData::default().with_partition_index(0);
-    let topic = TopicData::default()
-        .with_topic_name(topic_name(CLUSTER_METADATA_TOPIC))
-        .with_partitions(vec![partition]);
-    let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
+    let request = requests::describe_quorum(CLUSTER_METADATA_TOPIC);
     let response: DescribeQuorumResponse = cluster
         .call_controller("describeMetadataQuorum", &request)
         .await?;

@@ -19,7 +19,7 @@ use super::{LogFormat, StartArguments};
 /// Variable with the filter when the command line has none.
 pub(super) const FILTER_VARIABLE: &str = "HIGHWATER_LOG";
 /// Variable with the format when the command line has none.
-const FORMAT_VARIABLE: &str = "HIGHWATER_LOG_FORMAT";
+pub(super) const FORMAT_VARIABLE: &str = "HIGHWATER_LOG_FORMAT";
 const DEFAULT_FILTER: &str = "info";
 /// What the consensus says of itself; the controller says what matters of it. A filter that names it is left alone.
 const CONSENSUS: &str = "openraft";

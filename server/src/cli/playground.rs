@@ -11,7 +11,7 @@ use highwater_test_cluster::folder::{self, TemporaryFolder};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
-use super::cluster::children::print_line;
+use super::cluster::output::print_line;
 use super::signals::StopSignals;
 use super::{LogFormat, logging, print};
 use crate::{COMMIT, runtime};

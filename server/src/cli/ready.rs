@@ -9,6 +9,9 @@ use highwater_network::{Listener, ListenerKind};
 
 use super::secure::{Secured, quoted};
 
+/// What a node of `highwater cluster` prints when it is no longer ready, whatever its log filter is.
+pub(super) const STOPPING_LINE: &str = "Highwater is stopping";
+
 /// What the message tells.
 pub(super) struct Ready<'a> {
     pub(super) listeners: &'a [std::sync::Arc<Listener>],

@@ -97,7 +97,7 @@ pub(super) fn check_console(config: &BrokerConfig) -> anyhow::Result<()> {
 }
 
 /// The flags that add to `create.topics`, `initial.schemas` and `initial.records`.
-#[derive(Debug, Clone, Default, Args)]
+#[derive(Debug, Clone, Default, PartialEq, Args)]
 pub(super) struct Topics {
     /// Create this topic at startup unless it exists, such as orders:3 or users:1:1:compact:segment.ms=60000
     #[arg(

@@ -19,7 +19,7 @@ use super::initial_controllers::format_by_variables;
 use super::initial_users::initial_users;
 use super::owner::{ForeignDir, leaving_to_owners};
 use super::port_advice::with_advice;
-use super::ready::Ready;
+use super::ready::{Ready, STOPPING_LINE};
 use super::secure::{Secured, Wanted, has_made_certificates};
 use super::settings::Settings;
 use super::signals::StopSignals;
@@ -241,6 +241,9 @@ async fn serve(
     let stopping_since = tokio::time::Instant::now();
     tracing::info!(signal = received.name, "stopping");
     notify_systemd(NotifyState::Stopping);
+    if arguments.until_stdin_closes {
+        print(&format!("{STOPPING_LINE}\n"));
+    }
     tokio::select! {
         stopped = node.stop() => {
             stopped?;

@@ -135,7 +135,7 @@ fn texts(error: &clap::Error, kind: ContextKind) -> Vec<String> {
 /// `topic` of `--topic <TOPIC>`, `SHELL` of `<SHELL>`.
 fn option_name(argument: &str) -> &str {
     let option = argument.split([' ', '=', ':']).next().unwrap_or(argument);
-    option.trim_start_matches('-').trim_matches(['<', '>'])
+    option.trim_start_matches('-').trim_matches(['<', '>', '.'])
 }
 
 /// `"[topic]"` of `--topic <TOPIC>`; of a choice, `<--a <A>|--b <B>>`, all in turn.
@@ -210,6 +210,10 @@ mod tests {
         assert_eq!(
             error_of(&["completions"]),
             "Missing required argument \"[SHELL]\""
+        );
+        assert_eq!(
+            error_of(&["cluster", "start"]),
+            "Missing required argument \"[NODE]\""
         );
         let shells = error_of(&["completions", "csh"]);
         assert!(

@@ -16,6 +16,8 @@ mod initial_topics;
 mod kafka_volumes;
 mod layout;
 mod local_cluster;
+#[cfg(target_os = "linux")]
+mod local_story;
 mod memory_limit;
 mod nodes;
 mod other_images;

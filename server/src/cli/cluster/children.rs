@@ -1,7 +1,6 @@
-//! The nodes of a cluster as child processes: their output with a prefix, their end, and how they are stopped.
+//! The nodes of a cluster as child processes: their output, their end, and how they are stopped.
 
 use std::ffi::OsString;
-use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
 
@@ -12,8 +11,10 @@ use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
 
+use super::output::print_line;
 use super::plan::NodePlan;
 use super::write_file;
+use crate::cli::ready::STOPPING_LINE;
 use crate::cli::secure;
 use crate::cli::settings::is_config_variable;
 
@@ -25,12 +26,27 @@ const READY_MARK: &str = " is ready on ";
 pub(super) enum NodeEvent {
     /// It has printed that it is ready.
     Ready { id: u16, line: String },
-    /// It has ended.
+    /// It has written a line to its log.
+    Logged { id: u16, line: String },
+    /// It has begun to stop.
+    Stopping { id: u16 },
+    /// It has ended, and all that it has printed came before.
     Exited {
         id: u16,
         /// How; the error is that of waiting for it.
         status: std::io::Result<ExitStatus>,
     },
+}
+
+impl NodeEvent {
+    pub(super) fn id(&self) -> u16 {
+        match self {
+            Self::Ready { id, .. }
+            | Self::Logged { id, .. }
+            | Self::Stopping { id }
+            | Self::Exited { id, .. } => *id,
+        }
+    }
 }
 
 /// A running node. Closing its stdin stops it, so that none outlives this process, however that ends.
@@ -43,16 +59,15 @@ pub(super) struct Node {
 }
 
 impl Node {
-    /// Starts a node in a process group of its own (Ctrl-C on the terminal is for us alone), returns its log line by line
-    /// to `on_log` and tells `events` what becomes of it. `log` are the arguments about what it logs.
+    /// Starts a node in a process group of its own (Ctrl-C on the terminal is for us alone), and tells `events` what
+    /// becomes of it. `log` is the filter of its log.
     ///
     /// # Errors
     /// When the process cannot be started, or its pid file cannot be written.
     pub(super) fn start(
         plan: &NodePlan,
         cluster_id: &str,
-        log: &[&str],
-        on_log: impl Fn(&str) + Send + Sync + 'static,
+        log: Option<&str>,
         events: &mpsc::Sender<NodeEvent>,
     ) -> anyhow::Result<Self> {
         let program =
@@ -66,7 +81,7 @@ impl Node {
         let events = events.clone();
         let id = plan.id;
         task::spawn(async move {
-            let status = follow(id, &mut child, on_log, &events).await;
+            let status = follow(id, &mut child, &events).await;
             // Nobody listens any more when this process ends.
             let _ = events.send(NodeEvent::Exited { id, status }).await;
         });
@@ -99,7 +114,7 @@ fn command(
     program: PathBuf,
     plan: &NodePlan,
     cluster_id: &str,
-    log: &[&str],
+    log: Option<&str>,
     variables: impl Iterator<Item = OsString>,
 ) -> Command {
     let mut command = Command::new(program);
@@ -108,7 +123,7 @@ fn command(
         .arg(&plan.properties_file)
         .args(["--cluster-id", cluster_id, "--until-stdin-closes"])
         .arg("--both-loopbacks")
-        .args(log)
+        .args(log.into_iter().flat_map(|filter| ["--log", filter]))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -128,39 +143,36 @@ fn command(
 async fn follow(
     id: u16,
     child: &mut Child,
-    on_log: impl Fn(&str),
     events: &mpsc::Sender<NodeEvent>,
 ) -> std::io::Result<ExitStatus> {
-    let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
-    let log = async {
-        if let Some(stderr) = stderr {
-            print_lines(stderr, on_log).await;
+    let log = pass_on(child.stderr.take(), events, |line| {
+        Some(NodeEvent::Logged { id, line })
+    });
+    // The other lines are the examples of a single broker; ours name all of them.
+    let state = pass_on(child.stdout.take(), events, |line| {
+        if line == STOPPING_LINE {
+            return Some(NodeEvent::Stopping { id });
         }
-    };
-    let ready = async {
-        let Some(stdout) = stdout else { return };
-        let mut lines = BufReader::new(stdout).lines();
-        // What follows the line are the examples of a single broker; ours name all of them.
-        while let Ok(Some(line)) = lines.next_line().await {
-            if line.contains(READY_MARK) {
-                let _ = events.send(NodeEvent::Ready { id, line }).await;
-            }
-        }
-    };
-    let ((), (), status) = tokio::join!(log, ready, child.wait());
+        line.contains(READY_MARK)
+            .then_some(NodeEvent::Ready { id, line })
+    });
+    let ((), (), status) = tokio::join!(log, state, child.wait());
     status
 }
 
-async fn print_lines(reader: impl AsyncRead + Unpin, print: impl Fn(&str)) {
-    let mut lines = BufReader::new(reader).lines();
+async fn pass_on(
+    pipe: Option<impl AsyncRead + Unpin>,
+    events: &mpsc::Sender<NodeEvent>,
+    event_of: impl Fn(String) -> Option<NodeEvent>,
+) {
+    let Some(pipe) = pipe else { return };
+    let mut lines = BufReader::new(pipe).lines();
     while let Ok(Some(line)) = lines.next_line().await {
-        print(&line);
+        if let Some(event) = event_of(line) {
+            // Nobody listens any more when this process ends.
+            let _ = events.send(event).await;
+        }
     }
-}
-
-/// Prints a line with its node's name before it; a reader that has gone away does not matter.
-pub(in crate::cli) fn print_line(name: &str, line: &str) {
-    let _ = writeln!(std::io::stdout().lock(), "{name} | {line}");
 }
 
 #[cfg(test)]
@@ -181,7 +193,7 @@ mod tests {
         };
         let variables = ["KAFKA_LOG_DIRS", "PATH", "KAFKA_NODE_ID", "HIGHWATER_LOG"];
         let variables = variables.into_iter().map(OsString::from);
-        let command = command(PathBuf::from("highwater"), &plan, "id", &[], variables);
+        let command = command(PathBuf::from("highwater"), &plan, "id", None, variables);
         let changed: Vec<_> = command.as_std().get_envs().collect();
         assert_eq!(
             changed,

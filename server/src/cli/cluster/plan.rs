@@ -5,8 +5,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use highwater_config::parse_properties;
+
 /// Every client listener is this many ports after the one before it; the controller listener lies between.
 const PORTS_PER_NODE: u16 = 2;
+pub(super) const MAX_BROKERS: u16 = 99;
 /// More controllers than this make a quorum slower, not safer.
 pub(super) const MAX_CONTROLLERS: u16 = 5;
 /// The id of the first dedicated controller, above that of any broker.
@@ -40,6 +43,8 @@ pub(super) struct ClusterPlan {
     pub(super) overrides: Vec<String>,
     /// The internal topics that a run with fewer brokers has left with too few replicas.
     pub(super) short_topics: Vec<&'static str>,
+    /// The brokers that have data in the folder, but are not started.
+    pub(super) absent: Vec<u16>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,10 +130,8 @@ impl ClusterPlan {
 
     /// The ids of the controllers.
     fn voters(&self) -> Range<u16> {
-        let most = self.brokers.min(MAX_CONTROLLERS);
         let (first, count) = match self.controllers {
-            // An odd number, so that each one counts.
-            Controllers::Combined => (1, most - u16::from(most.is_multiple_of(2))),
+            Controllers::Combined => (1, combined_voters(self.brokers)),
             Controllers::Dedicated(count) => (FIRST_DEDICATED_ID, count),
         };
         first..first + count
@@ -229,6 +232,31 @@ impl ClusterPlan {
     }
 }
 
+impl NodePlan {
+    /// The value that the node's file gives a key, with the overrides.
+    pub(super) fn setting(&self, key: &str) -> Option<String> {
+        setting(&self.properties, key)
+    }
+
+    /// Its name in a sentence, such as "broker 2".
+    pub(super) fn title(&self) -> String {
+        self.name.replace('-', " ")
+    }
+}
+
+/// The value of a key in a properties file, whose last line counts. `None` also if the node will refuse the file.
+pub(super) fn setting(properties: &str, key: &str) -> Option<String> {
+    let entries = parse_properties(properties.as_bytes()).ok()?;
+    let (_, value) = entries.into_iter().rfind(|(name, _)| name == key)?;
+    Some(value.trim().to_owned())
+}
+
+/// How many of so many `brokers` are controllers too, if none is dedicated: an odd number, so that each one counts.
+pub(super) fn combined_voters(brokers: u16) -> u16 {
+    let most = brokers.min(MAX_CONTROLLERS);
+    most - u16::from(most.is_multiple_of(2))
+}
+
 /// The replicas of a topic that asks for no number, in a cluster of so many `brokers`.
 pub(super) fn replication_factor(brokers: u16) -> u16 {
     brokers.min(REPLICATION_FACTOR)
@@ -248,10 +276,10 @@ fn escape(value: &str) -> String {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    fn plan(brokers: u16) -> ClusterPlan {
+    pub(in super::super) fn plan(brokers: u16) -> ClusterPlan {
         ClusterPlan {
             brokers,
             controllers: Controllers::Combined,
@@ -261,6 +289,7 @@ mod tests {
             data_dir: PathBuf::from("/data"),
             overrides: vec!["min.insync.replicas=2".to_owned()],
             short_topics: Vec::new(),
+            absent: Vec::new(),
         }
     }
 

@@ -13,7 +13,7 @@ const SASL_VARIABLE: &str = "HIGHWATER_SASL";
 pub(in crate::cli) const VARIABLES: [&str; 2] = [TLS_VARIABLE, SASL_VARIABLE];
 
 /// Security in one flag each.
-#[derive(Clone, Default, Args)]
+#[derive(Clone, Default, PartialEq, Args)]
 pub(in crate::cli) struct SecurityArguments {
     /// Enable TLS, with certificates that are generated in the data directory [env: HIGHWATER_TLS=true]
     #[arg(long)]

@@ -34,7 +34,7 @@ pub(in crate::cli) fn quoted(word: impl Into<PathBuf>) -> String {
 }
 
 impl Clients<'_> {
-    fn java_file(&self) -> PathBuf {
+    pub(super) fn java_file(&self) -> PathBuf {
         self.dir.join("client.properties")
     }
 

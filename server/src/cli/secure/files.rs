@@ -44,7 +44,7 @@ pub(super) fn update(path: &Path, bytes: impl AsRef<[u8]>, mode: Mode) -> anyhow
 }
 
 /// `None` if there is no such file.
-pub(super) fn read(path: &Path) -> anyhow::Result<Option<String>> {
+pub(in crate::cli) fn read(path: &Path) -> anyhow::Result<Option<String>> {
     match std::fs::read(path) {
         Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

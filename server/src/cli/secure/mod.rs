@@ -11,5 +11,5 @@ mod settings;
 pub(super) use arguments::{SecurityArguments, VARIABLES, Wanted};
 pub(super) use certs::{CertsArguments, make_certs};
 pub(super) use clients::quoted;
-pub(super) use files::{Mode, properties, write};
+pub(super) use files::{Mode, properties, read, write};
 pub(super) use node::{Secured, has_made_certificates};

@@ -98,6 +98,11 @@ impl Secured {
         serde_json::json!({"java": BTreeMap::from_iter(java), "librdkafka": BTreeMap::from_iter(librdkafka)})
     }
 
+    /// The file with the settings of Java clients and of the tools.
+    pub(in crate::cli) fn client_file(&self) -> PathBuf {
+        self.clients().java_file()
+    }
+
     /// What the tools need on their command lines, with a blank before it.
     pub(in crate::cli) fn client_arguments(&self) -> String {
         self.clients().arguments()

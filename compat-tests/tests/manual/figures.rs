@@ -39,6 +39,18 @@ impl Section {
     fn value(&self, name: &str, below: usize, column: usize) -> f64 {
         numbers(self.cell(name, below, column))[0]
     }
+
+    /// The ratio of that row. It has to be worth quoting: the ranges of the two brokers are apart.
+    fn ratio(&self, name: &str, below: usize) -> f64 {
+        let range = |column| match numbers(self.cell(name, below, column))[..] {
+            [_median, least, most] => least..=most,
+            _ => panic!("no range {below} rows below {name}"),
+        };
+        let (ours, kafka) = (range(HIGHWATER), range(KAFKA));
+        let are_apart = ours.end() < kafka.start() || kafka.end() < ours.start();
+        assert!(are_apart, "{name}: {ours:?} overlaps {kafka:?}");
+        self.value(name, below, RATIO)
+    }
 }
 
 fn numbers(text: &str) -> Vec<f64> {
@@ -57,99 +69,31 @@ fn assert_has(text: &str, claims: &[String]) {
     );
 }
 
-fn perf_tool() -> [String; 2] {
+fn perf_tool() -> String {
     let table = Section::of(BENCHMARKS, "Real clients");
-    let ratios =
-        |row| ["`perf-uncompressed`", "`perf-lz4`"].map(|name| table.value(name, row, RATIO));
-    let ([plain, lz4], [plain_cpu, lz4_cpu]) = (ratios(0), ratios(2));
-    [
-        format!("{:.2} to {:.2} times", plain.min(lz4), plain.max(lz4)),
-        format!("{:.0} % less CPU", 100.0 * (1.0 - plain_cpu.max(lz4_cpu))),
-    ]
+    let [plain, lz4] = ["`perf-uncompressed`", "`perf-lz4`"].map(|name| table.ratio(name, 2));
+    format!("{:.0} % less CPU", 100.0 * (1.0 - plain.max(lz4)))
 }
 
-fn slowest_clients() -> String {
-    let table = Section::of(BENCHMARKS, "Real clients");
-    let names = [
-        "`perf-uncompressed`",
-        "`perf-lz4`",
-        "`kcat-uncompressed`",
-        "`kcat-lz4`",
-    ];
-    let [produced, consumed] = [0, 1].map(|row| {
-        let ratios = names.map(|name| table.value(name, row, RATIO));
-        ratios.into_iter().fold(f64::INFINITY, f64::min)
-    });
-    format!("produce at {produced:.2} times and consume at {consumed:.2} times")
-}
-
-fn release_build() -> String {
-    const RELEASE: usize = 2;
-    const TRAINED: usize = 4;
-    let table = Section::of(BENCHMARKS, "Build");
-    let names = [
-        "`perf-uncompressed`",
-        "`slow-producers`",
-        "`cluster-produce-1k`",
-    ];
-    let ratios = names.map(|it| table.value(it, 0, RELEASE) / table.value(it, 0, TRAINED));
-    let mut percents = ratios.map(|ratio| 100.0 * (ratio - 1.0));
-    percents.sort_by(f64::total_cmp);
-    let [least, _, most] = percents;
-    format!("{least:.0} to {most:.0} % more CPU time")
-}
-
-fn saturated_broker() -> [String; 4] {
-    let table = Section::of(BENCHMARKS, "One broker");
-    let [small, small_p999] = [0, 1].map(|row| table.value("`produce-1k`", row, RATIO));
-    let [large, large_p999] = [0, 1].map(|row| table.value("`produce-64k-sustained`", row, RATIO));
-    let cluster_p999 =
-        Section::of(BENCHMARKS, "Three brokers").value("`cluster-produce-64k`", 1, RATIO);
-    let worst_p999 = small_p999.max(large_p999).max(cluster_p999);
-    let [from_disk_rate, from_disk_cpu] =
-        [0, 3].map(|row| table.value("`fetch-6-disk`", row, RATIO));
-    [
-        format!("{small:.0} times as many small produce requests"),
-        format!("produce requests is up to {worst_p999:.1} times"),
-        format!("{large:.1} times the sustained throughput"),
-        format!(
-            "from disk reaches {from_disk_rate:.2} times Kafka's rate, and takes {from_disk_cpu:.1} times"
-        ),
-    ]
+fn saturated_broker() -> String {
+    let ratio = Section::of(BENCHMARKS, "One broker").ratio("`produce-1k`", 0);
+    format!("{ratio:.0} times as many small produce requests")
 }
 
 fn failover() -> String {
     let table = Section::of(BENCHMARKS, "Failover");
-    let seconds = |row, column| table.value("`client-fail-over`", row, column) / 1000.0;
-    let (ours, kafka) = (seconds(3, HIGHWATER), seconds(3, KAFKA));
-    let controller = seconds(5, HIGHWATER);
-    format!(
-        "consumer {ours:.1} s late, and with Kafka {kafka:.0} s. If that node was also the active controller, \
-         Highwater needs {controller:.1} s"
-    )
-}
-
-fn commit_latency() -> String {
-    let ratio = Section::of(BENCHMARKS, "TLS and transactions").value("`transactions-", 1, RATIO);
-    format!("#tls-and-transactions) is {ratio:.1} times")
-}
-
-fn delete_records() -> String {
-    let table = Section::of(BENCHMARKS, "Startup and size");
-    let [ours, kafka] = [HIGHWATER, KAFKA].map(|column| table.value("`delete-records-", 0, column));
-    format!("DeleteRecords writes {:.0} times", ours / kafka)
+    let seconds = |column| table.value("`client-fail-over`", 3, column) / 1000.0;
+    let (ours, kafka) = (seconds(HIGHWATER), seconds(KAFKA));
+    format!("consumer {ours:.1} s late, and with Kafka {kafka:.0} s")
 }
 
 #[test]
 fn the_readme_has_only_performance_figures_that_were_measured() {
-    let mut claims = vec![failover(), commit_latency(), delete_records()];
-    claims.extend([slowest_clients(), release_build()]);
-    claims.extend(perf_tool());
-    claims.extend(saturated_broker());
+    let claims = [perf_tool(), saturated_broker(), failover()];
     let Section(mut text) = Section::of("README.md", "Performance");
     assert_has(&text, &claims);
 
-    let names = ["Kafka 4.4.0", "kill -9", "p99 ", "p999 "];
+    let names = ["Kafka 4.4.0", "kill -9", "p50, p99 and p999", "p99 "];
     for checked in claims.iter().map(String::as_str).chain(names) {
         text = text.replace(checked, "");
     }

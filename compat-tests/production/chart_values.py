@@ -245,11 +245,20 @@ def the_default_placement_warns_in_the_manifest() -> None:
     assert not any(warns(spread={"nodes": rule}) for rule in ("Strict", "DoNotSchedule", "ScheduleAnyway"))
 
 
+def the_manuals_command_prints_what_it_shows() -> None:
+    page = (ROOT / "docs/kubernetes.md").read_text()
+    command, shown = re.findall(r"(?s)```sh\n(helm install .*?)\n```\s*```text\n(.*?)```", page)[0]
+    arguments = [CHART if word == "docker/chart" else word for word in command.replace("$IMAGE", "highwater").split()]
+    printed = run(*arguments, "--dry-run=client").stdout
+    assert set(shown.splitlines()) - {"…"} <= set(printed.splitlines()), printed
+
+
 def check_values(api: ControlPlane, folder: Path) -> None:
     step("the values")
     folder.mkdir()
     bad_values_are_refused()
     the_default_placement_warns_in_the_manifest()
+    the_manuals_command_prints_what_it_shows()
     the_usual_values_arrive(folder)
     the_pods_user_can_be_left_to_the_platform(folder)
     the_pause_is_in_the_readiness(folder)

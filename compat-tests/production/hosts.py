@@ -42,6 +42,13 @@ def commands(heading: str, page: str = PAGE) -> list[str]:
     return found
 
 
+def run_as_shown(machine: Machine, script: str, page: str) -> None:
+    """Runs a block, which has to print the last line that the page shows below it."""
+    shown = blocks(page.split(script)[1], "text")[0]
+    printed = machine.run(script)
+    assert shown.splitlines()[-1] in printed.splitlines(), printed
+
+
 def settings(machine: Machine) -> str:
     text = blocks(PAGE, "properties")[0].replace("node.id=1", f"node.id={machine.number}")
     text = text.replace("//one:", f"//{machine.name}:")
@@ -58,7 +65,7 @@ def until_caught_up(machines: Sequence[Machine]) -> None:
 
 
 def install(machines: Sequence[Machine], binary: str, cluster_id: str) -> None:
-    prepare, start = commands("With systemd")
+    prepare, start, _ = commands("With systemd")
     for machine in machines:
         shutil.copy(binary, machine.root / "root/highwater")
         shutil.copytree(ROOT / "docker/systemd", machine.root / "root/docker/systemd")
@@ -91,7 +98,7 @@ def bind_to_own_name(machine: Machine) -> None:
 def upgrade(machines: Sequence[Machine]) -> None:
     restart, under_replicated = commands("Upgrades", UPGRADES)
     for machine in machines:
-        machine.run(restart)
+        run_as_shown(machine, restart, UPGRADES)
     until("no replica is missing", lambda: machines[0].run(under_replicated) == "")
     for block in commands("Going back to an earlier release", UPGRADES):
         machines[0].run(block)
@@ -99,7 +106,8 @@ def upgrade(machines: Sequence[Machine]) -> None:
 
 def back_up(machines: Sequence[Machine]) -> None:
     for machine in machines:
-        machine.run(*commands("Backup", RECOVERY))
+        (script,) = commands("Backup", RECOVERY)
+        run_as_shown(machine, script, RECOVERY)
     for machine in machines:
         shutil.copy(machines[-1].root / "var/backups/node.tar", machine.root / "var/backups/last.tar")
 
@@ -135,6 +143,7 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
     shutil.copy(binary, one.root / "root/highwater")
     cluster_id = one.run("./highwater storage random-uuid").strip()
     install(machines[:3], binary, cluster_id)
+    run_as_shown(one, commands("With systemd")[-1], PAGE)
     for topic in ("orders", "numbers"):
         one.run(f"highwater topics {SERVER} --create --topic {topic} --partitions 12")
     write(Producer(CLIENT), [("orders", str(key), b"") for key in range(1200)])

@@ -101,10 +101,9 @@ fn a_container_without_settings_is_healthy_and_sigterm_stops_it_cleanly() {
         docker.until_healthy(name);
         assert_eq!(users(docker, name), ["1000"]);
         let out = String::from_utf8(docker.logs(name).stdout).unwrap();
-        assert!(
-            out.contains("is ready on PLAINTEXT://localhost:9092"),
-            "{out}"
-        );
+        let ready = "is ready on PLAINTEXT://localhost:9092 (";
+        assert!(out.contains(ready), "{out}");
+        assert!(include_str!("../../../docs/docker.md").contains(ready));
 
         assert_eq!(stop(docker, name), 0);
         let clean = volume(docker, name).join(".kafka_cleanshutdown");

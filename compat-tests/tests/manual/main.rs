@@ -1,4 +1,5 @@
-//! Follows each page of the manual as a reader does: its shell examples are run in order, in an empty folder.
+//! Follows each page of the manual as a reader does: its shell examples are run in order, in an empty folder, and
+//! have to print what the page shows below them.
 //!
 //! [`notes`] has what a page expects to be there already, and every example that is not run, with the reason.
 
@@ -6,16 +7,18 @@ mod figures;
 mod links;
 mod notes;
 mod page;
+mod printed;
 mod replication;
 mod terminal;
 
 use std::fs;
 use std::thread;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use compat_tests::cache::workspace_root;
 
-use notes::{NOT_RUN, Note, PREPARED};
+use notes::{NOT_COMPARED, NOT_RUN, Note, PREPARED};
+use printed::Printed;
 use terminal::Terminal;
 
 /// The pages, by their paths in the project.
@@ -40,28 +43,50 @@ fn begins(example: &str, start: &str) -> bool {
     format!("{example}\n").starts_with(start)
 }
 
+/// Runs an example as its notes say. Returns what it has printed, or `None` if it is not to be run.
+fn enter(terminal: &mut Terminal, page: &str, example: &str) -> Result<Option<Printed>> {
+    let is_about = |of: &str, start: &str| of == page && begins(example, start);
+    if NOT_RUN.iter().any(|(of, start, _)| is_about(of, start)) {
+        return Ok(None);
+    }
+    let mut command = example.to_owned();
+    let mut error = None;
+    for (_, _, note) in PREPARED.iter().filter(|(of, start, _)| is_about(of, start)) {
+        match note {
+            Note::After(script) => {
+                for step in page::commands(script) {
+                    terminal.enter(&step, None).context("in a note")?;
+                }
+            }
+            Note::With(arguments) => command = format!("{command} {arguments}"),
+            Note::As(other) => (*other).clone_into(&mut command),
+            Note::FailsWith(text) => error = Some(*text),
+        }
+    }
+    terminal.enter(&command, error).map(Some)
+}
+
 fn follow(page: &str) -> Result<()> {
     let mut terminal = Terminal::new()?;
-    for example in examples(page) {
-        let is_about = |of: &str, start: &str| of == page && begins(&example, start);
-        if NOT_RUN.iter().any(|(of, start, _)| is_about(of, start)) {
-            continue;
-        }
-        let mut command = example.clone();
-        let mut error = None;
-        for (_, _, note) in PREPARED.iter().filter(|(of, start, _)| is_about(of, start)) {
-            match note {
-                Note::After(script) => {
-                    for step in page::commands(script) {
-                        terminal.enter(&step, None).context("in a note")?;
-                    }
-                }
-                Note::With(arguments) => command = format!("{command} {arguments}"),
-                Note::As(other) => (*other).clone_into(&mut command),
-                Note::FailsWith(text) => error = Some(*text),
+    for block in page::blocks(&read(page)) {
+        let mut printed = Printed::default();
+        let mut has_run = false;
+        for example in &block.commands {
+            if let Some(lines) = enter(&mut terminal, page, example)? {
+                printed.append(lines);
+                has_run = true;
             }
         }
-        terminal.enter(&command, error)?;
+        if let Some(shown) = block
+            .shown
+            .filter(|_| has_run && !NOT_COMPARED.contains(&page))
+        {
+            let shown = terminal.localize_places(shown)?;
+            ensure!(
+                printed.is_as_shown(&shown),
+                "the page shows\n{shown}but its commands print\n{printed}"
+            );
+        }
     }
     Ok(())
 }

@@ -37,6 +37,9 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/upgrades.md", "", "it needs several machines; `hosts` of the `docker` suite runs all its commands on some"),
 ];
 
+/// The pages whose output is not compared, because they shorten it without an ellipsis.
+pub(crate) const NOT_COMPARED: &[&str] = &["docs/start.md"];
+
 /// How an example is run where the page's text says more than the command.
 pub(crate) enum Note {
     /// After this script, which makes what the page takes for granted. `^C` stops the nodes.
@@ -99,6 +102,8 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
 
     ("docs/configuration.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
+    ("docs/console.md", "highwater --console\n", As("highwater --console=9644")),
+
     // A node without a container stands in for the one that is not run.
     ("docs/docker.md", "docker cp ", After("HIGHWATER_TLS=true HIGHWATER_SASL=alice:secret highwater --override log.dirs=/var/lib/highwater")),
     ("docs/docker.md", "docker cp ", As("cp /var/lib/highwater/ca.pem .")),
@@ -108,7 +113,9 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/from-apache-kafka.md", "mv bin ", After(SERVER_PROPERTIES)),
     ("docs/from-apache-kafka.md", "mv bin ", After("mkdir bin")),
 
-    ("docs/groups.md", "highwater console-consumer ", After(BROKER_WITH_ORDERS)),
+    ("docs/groups.md", "highwater console-consumer ", After("
+        highwater
+        echo hello | kcat -b 127.0.0.1:9092 -t orders -P")),
 
     ("docs/metrics.md", "curl ", After("highwater --override http.listeners=127.0.0.1:9644")),
 
@@ -127,7 +134,9 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
         printf '%s\\n' process.roles=controller node.id=4 controller.quorum.bootstrap.servers=127.0.0.1:9093 \\
           listeners=CONTROLLER://127.0.0.1:9095 controller.listener.names=CONTROLLER log.dirs=four >four.properties")),
 
-    ("docs/recovery.md", "highwater leader-election ", After(BROKER_WITH_ORDERS)),
+    ("docs/recovery.md", "highwater leader-election ", After("
+        highwater
+        seq 703 | kcat -b 127.0.0.1:9092 -t orders -P")),
     ("docs/recovery.md", "highwater dump-log ", After("
         mkdir orders-0
         cp */orders-0/00000000000000000000.log orders-0/00000000000000000020.log.1767225600000.truncated")),
@@ -190,6 +199,8 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/tools.md", "highwater delegation-tokens --expire ", After("HMAC=$(awk '/User:/ { print $2 }' token.txt | tail -1)")),
 
     ("docs/troubleshooting.md", "highwater doctor\n", After(BROKER_WITH_ORDERS)),
+    ("docs/troubleshooting.md", "highwater doctor\n", After("kcat -b 127.0.0.1:9092 -G billing orders -e")),
+    ("docs/troubleshooting.md", "highwater doctor\n", FailsWith("found 1 note")),
     ("docs/troubleshooting.md", "highwater doctor", With(DEFAULT_BROKER)),
     ("docs/troubleshooting.md", "$transactions list",
         After("echo order | kcat -b 127.0.0.1:9092 -t orders -P -m 60 -X transactional.id=orders-1")),

@@ -1,10 +1,27 @@
 //! Finds the shell commands of a page.
 
+/// An `sh` block.
+pub(crate) struct Block<'a> {
+    pub(crate) commands: Vec<String>,
+    /// What they print, if a `text` block follows directly.
+    pub(crate) shown: Option<&'a str>,
+}
+
+pub(crate) fn blocks(markdown: &str) -> impl Iterator<Item = Block<'_>> {
+    let starts = markdown.split("```sh\n").skip(1);
+    let parts = starts.filter_map(|rest| rest.split_once("```"));
+    parts.map(|(script, after)| {
+        let output = after.trim_start().strip_prefix("```text\n");
+        Block {
+            commands: commands(script),
+            shown: output.and_then(|rest| rest.split("```").next()),
+        }
+    })
+}
+
 /// The commands of all `sh` blocks, in order.
 pub(crate) fn examples(markdown: &str) -> Vec<String> {
-    let blocks = markdown.split("```sh\n").skip(1);
-    let scripts = blocks.filter_map(|rest| rest.split("```").next());
-    scripts.flat_map(commands).collect()
+    blocks(markdown).flat_map(|block| block.commands).collect()
 }
 
 /// The commands of all `console` blocks, each with the output that is shown below it.
@@ -52,4 +69,11 @@ pub(crate) fn commands(script: &str) -> Vec<String> {
 fn commands_span_lines_and_lose_their_comments() {
     let page = "```sh\n# first\na \\\n  b  # it's c\nd '#\ne'\n```\n```text\nf\n```\n";
     assert_eq!(examples(page), ["a \\\n  b", "d '#\ne'"]);
+}
+
+#[test]
+fn only_the_text_right_after_a_block_is_its_output() {
+    let page = "```sh\na\n```\n\n```text\nb\n```\n```sh\nc\n```\nA log:\n```text\nd\n```\n";
+    let shown = Vec::from_iter(blocks(page).map(|block| block.shown));
+    assert_eq!(shown, [Some("b\n"), None]);
 }

@@ -15,6 +15,8 @@ use regex::{Captures, Regex};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
+use crate::printed::Printed;
+
 /// Stops the nodes that run in the foreground.
 const CTRL_C: &str = "^C";
 /// A command that starts nodes: what is piped into it, its variables, and the command itself.
@@ -48,15 +50,15 @@ impl Terminal {
         })
     }
 
-    /// Runs a command, which has to succeed, or to fail with `error`.
+    /// Runs a command, which has to succeed, or to fail with `error`. Returns what it has printed so far.
     ///
     /// A command that starts nodes is left running once they are ready, and its output goes to `server-N.log`. It takes
     /// the place of those before it, unless it ends in `&`.
-    pub(crate) fn enter(&mut self, command: &str, error: Option<&str>) -> Result<()> {
+    pub(crate) fn enter(&mut self, command: &str, error: Option<&str>) -> Result<Printed> {
         let server = Regex::new(SERVER)?;
         let local = self.localize(command)?;
         let done = if command == CTRL_C {
-            self.stop_servers()
+            self.stop_servers().map(|()| Printed::default())
         } else if let Some(parts) = server.captures(&local) {
             // The shell becomes the node, so that it gets the signals. A pipe would leave the shell in between.
             let input = parts.get(1).map_or("true", |echo| echo.as_str());
@@ -72,22 +74,26 @@ impl Terminal {
         output(self.shell(&self.localize(command)?), b"")
     }
 
-    /// Moves the manual's ports and absolute paths to this machine and this folder, and spares the build.
+    /// Makes a command use this reader's ports and folder, and spares the build.
     fn localize(&self, command: &str) -> Result<String> {
-        let folder = self.folder.path().display();
         let command = command
             .replace("cargo run -- ", "highwater ")
             .replace(" --schema-registry", " --schema-registry=8081")
             .replace(" --console --schema", " --console=9644 --schema")
             .replace("highwater cluster ", "highwater cluster --port 9092 ")
             .replace("highwater playground ", "highwater playground --port 9092 ");
-        let command =
-            Regex::new(r"(?-u)\b[89]\d{3}\b")?.replace_all(&command, |found: &Captures<'_>| {
-                let mut ports = PORTS.iter().zip(self.first_port..);
-                let port = ports.find(|(port, _)| **port == &found[0]);
-                port.map_or_else(|| found[0].to_owned(), |(_, port)| port.to_string())
-            });
-        Ok(command
+        self.localize_places(&command)
+    }
+
+    /// Moves the manual's ports and absolute paths to this machine and this folder.
+    pub(crate) fn localize_places(&self, text: &str) -> Result<String> {
+        let folder = self.folder.path().display();
+        let text = Regex::new(r"(?-u)\b[89]\d{3}\b")?.replace_all(text, |found: &Captures<'_>| {
+            let mut ports = PORTS.iter().zip(self.first_port..);
+            let port = ports.find(|(port, _)| **port == &found[0]);
+            port.map_or_else(|| found[0].to_owned(), |(_, port)| port.to_string())
+        });
+        Ok(text
             .replace("/var/lib/highwater", &format!("{folder}/var"))
             .replace("/disk2", &format!("{folder}/disk2")))
     }
@@ -107,7 +113,7 @@ impl Terminal {
         shell
     }
 
-    fn run(&self, command: &str, error: Option<&str>) -> Result<()> {
+    fn run(&self, command: &str, error: Option<&str>) -> Result<Printed> {
         // Later commands get the variables that this one sets.
         let script = format!(
             "known=$(compgen -v)\n{command}\nstatus=$?\n\
@@ -118,10 +124,10 @@ impl Terminal {
         let printed = format!("{}{}", run.out, run.err);
         let is_as_told = error.map_or(run.status == 0, |error| printed.contains(error));
         ensure!(is_as_told, "exit code {}:\n{printed}", run.status);
-        Ok(())
+        Ok(Printed::new(&run.out, &run.err))
     }
 
-    fn start_server(&mut self, prefix: &str, command: &str) -> Result<()> {
+    fn start_server(&mut self, prefix: &str, command: &str) -> Result<Printed> {
         if !command.ends_with('&') {
             self.stop_servers()?;
         }
@@ -151,8 +157,9 @@ impl Terminal {
         if is_ready != Some(true) {
             bail!("it does not get ready:\n{}", server.log());
         }
+        let printed = Printed::new("", &server.log());
         self.servers.push(server);
-        Ok(())
+        Ok(printed)
     }
 
     fn stop_servers(&mut self) -> Result<()> {

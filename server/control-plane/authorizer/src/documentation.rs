@@ -17,6 +17,16 @@ With an authorizer, a client needs the same ACLs as in Apache Kafka. This comman
 highwater acls --bootstrap-server 127.0.0.1:9092 --command-config highwater-data/client.properties --add --allow-principal User:alice --producer --consumer --topic orders --group billing
 ```
 
+```text
+Adding ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`:
+    (principal=User:alice, host=*, operation=READ, permissionType=ALLOW)
+    (principal=User:alice, host=*, operation=WRITE, permissionType=ALLOW)
+    (principal=User:alice, host=*, operation=CREATE, permissionType=ALLOW)
+    (principal=User:alice, host=*, operation=DESCRIBE, permissionType=ALLOW)
+Adding ACLs for resource `ResourcePattern(resourceType=GROUP, name=billing, patternType=LITERAL)`:
+    (principal=User:alice, host=*, operation=READ, permissionType=ALLOW)
+```
+
 The client needs the permission on every resource that its request names.
 An ACL that allows Read, Write, Delete or Alter also allows Describe, and one that allows AlterConfigs also allows DescribeConfigs.
 

@@ -17,9 +17,11 @@ use std::thread;
 use anyhow::{Context, Result, ensure};
 use compat_tests::cache::workspace_root;
 
-use notes::{NOT_COMPARED, NOT_RUN, Note, PREPARED};
+use notes::{NOT_RUN, Note, PREPARED};
 use printed::Printed;
 use terminal::Terminal;
+
+const TUTORIAL: &str = "docs/start.md";
 
 /// The pages, by their paths in the project.
 fn pages() -> Vec<String> {
@@ -66,21 +68,17 @@ fn enter(terminal: &mut Terminal, page: &str, example: &str) -> Result<Option<Pr
     terminal.enter(&command, error).map(Some)
 }
 
-fn follow(page: &str) -> Result<()> {
-    let mut terminal = Terminal::new()?;
+fn follow(terminal: &mut Terminal, page: &str) -> Result<()> {
     for block in page::blocks(&read(page)) {
         let mut printed = Printed::default();
         let mut has_run = false;
         for example in &block.commands {
-            if let Some(lines) = enter(&mut terminal, page, example)? {
+            if let Some(lines) = enter(terminal, page, example)? {
                 printed.append(lines);
                 has_run = true;
             }
         }
-        if let Some(shown) = block
-            .shown
-            .filter(|_| has_run && !NOT_COMPARED.contains(&page))
-        {
+        if let Some(shown) = block.shown.filter(|_| has_run) {
             let shown = terminal.localize_places(shown)?;
             ensure!(
                 printed.is_as_shown(&shown),
@@ -93,17 +91,30 @@ fn follow(page: &str) -> Result<()> {
 
 #[test]
 fn every_page_can_be_followed_in_order() {
-    let pages = pages();
+    let mut pages = pages();
+    pages.retain(|page| page != TUTORIAL);
+    let follow_anew =
+        |page: &String| follow(&mut Terminal::new()?, page).with_context(|| page.clone());
     let failures: Vec<String> = thread::scope(|scope| {
         let readers: Vec<_> = pages
             .iter()
-            .map(|page| scope.spawn(move || follow(page).with_context(|| page.clone())))
+            .map(|page| scope.spawn(move || follow_anew(page)))
             .collect();
         let results = readers.into_iter().map(|reader| reader.join().unwrap());
         let errors = results.filter_map(Result::err);
         errors.map(|error| format!("{error:#}")).collect()
     });
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+/// The second pass finds the data of the first, and neither waits between two commands.
+#[test]
+fn the_tutorial_can_be_pasted_twice_in_one_folder() {
+    let mut terminal = Terminal::new().unwrap();
+    for pass in 1..=2 {
+        let followed = follow(&mut terminal, TUTORIAL);
+        assert!(followed.is_ok(), "pass {pass}: {followed:?}");
+    }
 }
 
 #[test]

@@ -37,9 +37,6 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/upgrades.md", "", "it needs several machines; `hosts` of the `docker` suite runs all its commands on some"),
 ];
 
-/// The pages whose output is not compared, because they shorten it without an ellipsis.
-pub(crate) const NOT_COMPARED: &[&str] = &["docs/start.md"];
-
 /// How an example is run where the page's text says more than the command.
 pub(crate) enum Note {
     /// After this script, which makes what the page takes for granted. `^C` stops the nodes.
@@ -88,7 +85,8 @@ const SECURED_CLUSTER: &str = r#"
 
 /// The short forms of the tools go to this address by themselves, but a test has other ports.
 const DEFAULT_BROKER: &str = "--bootstrap-server 127.0.0.1:9092";
-pub(crate) const IN_CLONE: &str = r#"ln -s "$DOCS/../examples" ."#;
+const DEFAULT_BROKER_FOR_ALL: &str = "export HIGHWATER_BOOTSTRAP_SERVER=127.0.0.1:9092";
+pub(crate) const IN_CLONE: &str = r#"ln -sfn "$DOCS/../examples" examples"#;
 const NO_BROWSER: &str = "--no-open";
 
 /// The notes of the examples that are run.
@@ -158,17 +156,11 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/security.md", "CLUSTER_ID=$ID ", After(SECURED_CLUSTER)),
 
     ("docs/start.md", "highwater --topic ", With("--override http.listeners=127.0.0.1:9644")),
-    ("docs/start.md", "echo ", With(DEFAULT_BROKER)),
-    ("docs/start.md", "highwater consume ", With(DEFAULT_BROKER)),
-    ("docs/start.md", "highwater groups ", With(DEFAULT_BROKER)),
-    ("docs/start.md", "highwater topics ", With(DEFAULT_BROKER)),
+    ("docs/start.md", "echo hello ", After(DEFAULT_BROKER_FOR_ALL)),
     ("docs/start.md", "highwater --console ", After(IN_CLONE)),
     ("docs/start.md", "highwater --console ", With("--schema-registry")),
-    ("docs/start.md", "highwater schemas ", With(DEFAULT_BROKER)),
-    // A reader types more slowly than the ISR shrinks.
-    ("docs/start.md", "echo third ", After("until highwater topics describe payments -b 127.0.0.1:9092 | grep 'Isr: 1[^,]'; do sleep 0.1; done")),
+    ("docs/start.md", "highwater schemas check ", FailsWith("incompatible")),
     ("docs/start.md", "echo third ", FailsWith("in-sync replicas")),
-    ("docs/start.md", "highwater start highwater-cluster/", With("&")),
     ("docs/start.md", "highwater playground", With(NO_BROWSER)),
     ("docs/start.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 

@@ -20,7 +20,7 @@ use crate::printed::Printed;
 /// Stops the nodes that run in the foreground.
 const CTRL_C: &str = "^C";
 /// A command that starts nodes: what is piped into it, its variables, and the command itself.
-const SERVER: &str = r"(?s)^(?:(echo [^|]*)\| )?((?:[A-Z_]+=[^ ]+ )*)(highwater(?:$| start| cluster | playground | --).*)";
+const SERVER: &str = r"(?s)^(?:(echo [^|]*)\| )?((?:[A-Z_]+=[^ ]+ )*)(highwater(?:$| start| cluster --| playground | --).*)";
 /// Limit for a start or a stop, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(120);
 /// The manual's ports. Each is replaced by the one at its place in a range of free ports.
@@ -80,7 +80,7 @@ impl Terminal {
             .replace("cargo run -- ", "highwater ")
             .replace(" --schema-registry", " --schema-registry=8081")
             .replace(" --console --schema", " --console=9644 --schema")
-            .replace("highwater cluster ", "highwater cluster --port 9092 ")
+            .replace("highwater cluster --", "highwater cluster --port 9092 --")
             .replace("highwater playground ", "highwater playground --port 9092 ");
         self.localize_places(&command)
     }

@@ -254,6 +254,7 @@ pub fn node(name: &str, scripts: &[&str]) -> Result<PathBuf> {
 pub fn java_classes() -> Result<PathBuf> {
     let sources = client_sources("java");
     let files = [
+        "Application.java",
         "Client.java",
         "Members.java",
         "NumberSource.java",

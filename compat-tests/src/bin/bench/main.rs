@@ -24,13 +24,15 @@ mod warm_up;
 mod workload;
 mod workloads;
 
+use std::fs;
 use std::num::{NonZeroU32, NonZeroUsize};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use goal::Goal;
+use load::application::Library;
 use product::Product;
 use report::{Report, Section};
 use runner::Runner;
@@ -64,7 +66,7 @@ struct Arguments {
     /// The longest that a load warms up a JVM; the first load of a cluster gets up to five times as long.
     #[arg(long, default_value_t = 120.0)]
     warm_up_seconds: f64,
-    /// Requests a second of the open loop; without it, the most that Apache Kafka holds.
+    /// Requests or records a second of a load at a fixed rate; without it, what Apache Kafka holds decides.
     #[arg(long)]
     rate: Option<NonZeroU32>,
     /// Multiplies amounts of data, partitions and clients, for a quick trial.
@@ -76,6 +78,15 @@ struct Arguments {
     /// Draw the results of the `latency-curve` workloads into this file.
     #[arg(long)]
     svg: Option<PathBuf>,
+    /// Draw the results of the `application-*` workloads into this file.
+    #[arg(long)]
+    application_svg: Option<PathBuf>,
+    /// Save the results in this file as JSON, after each workload.
+    #[arg(long)]
+    save: Option<PathBuf>,
+    /// Measure nothing: print and draw the results that were saved in this file.
+    #[arg(long, conflicts_with_all = ["save", "rounds", "seconds", "warm_up_seconds", "rate", "scale", "product"])]
+    from: Option<PathBuf>,
     /// Measure only these. The floor takes part only in plain produce and fetch.
     #[arg(long, value_delimiter = ',', default_value = "highwater,kafka,floor")]
     product: Vec<Product>,
@@ -127,6 +138,41 @@ impl Arguments {
         };
         self.product.iter().copied().filter(takes_part).collect()
     }
+
+    fn check_charts(&self, chosen: &[Workload]) -> Result<()> {
+        ensure!(
+            self.svg.is_none() || chosen.iter().any(|workload| workload.chart_title.is_some()),
+            "--svg needs one of the latency-curve workloads"
+        );
+        let applications = Library::ALL.map(Library::workload);
+        ensure!(
+            self.application_svg.is_none()
+                || chosen
+                    .iter()
+                    .any(|workload| applications.contains(&workload.name)),
+            "--application-svg needs one of the application workloads"
+        );
+        Ok(())
+    }
+
+    /// Saves and draws what has been measured so far.
+    fn write_files(&self, report: &Report, chosen: &[Workload]) -> Result<()> {
+        let files = [
+            (
+                &self.save,
+                Some(serde_json::to_string_pretty(report)? + "\n"),
+            ),
+            (&self.svg, chart::curves::draw(report, chosen)),
+            (&self.application_svg, chart::application::draw(report)),
+        ];
+        for (path, content) in files {
+            if let Some((path, content)) = path.as_ref().zip(content) {
+                fs::write(path, content)
+                    .with_context(|| format!("cannot write {}", path.display()))?;
+            }
+        }
+        Ok(())
+    }
 }
 
 fn main() -> Result<()> {
@@ -134,7 +180,7 @@ fn main() -> Result<()> {
     if let Some(dir) = arguments.serve_floor {
         return floor::serve(dir);
     }
-    let chosen = arguments.chosen();
+    let mut chosen = arguments.chosen();
     if arguments.list {
         chosen
             .iter()
@@ -145,20 +191,38 @@ fn main() -> Result<()> {
         !chosen.is_empty(),
         "no workload has such a name; see --list"
     );
-    let last_curve = chosen.iter().rfind(|it| it.chart_title.is_some());
+    let Some(path) = &arguments.from else {
+        return measure(&arguments, &chosen);
+    };
+    let mut report =
+        read_report(path).with_context(|| format!("cannot read {}", path.display()))?;
+    report.narrow_to(&chosen);
+    chosen.retain(|workload| report.has(workload.name));
     ensure!(
-        arguments.svg.is_none() || last_curve.is_some(),
-        "--svg needs one of the latency-curve workloads"
+        !chosen.is_empty(),
+        "{} has none of these workloads",
+        path.display()
     );
+    arguments.check_charts(&chosen)?;
+    println!("{}", report.table(None, arguments.markdown));
+    arguments.write_files(&report, &chosen)
+}
+
+fn read_report(path: &Path) -> Result<Report> {
+    Ok(serde_json::from_slice(&fs::read(path)?)?)
+}
+
+fn measure(arguments: &Arguments, chosen: &[Workload]) -> Result<()> {
+    arguments.check_charts(chosen)?;
     let warm_up = Duration::try_from_secs_f64(arguments.warm_up_seconds)?;
     compat_tests::process::raise_open_file_limit()?;
     touched_memory::reserve((touched_memory::RESERVE_BYTES as f64 * arguments.scale) as usize)?;
     let has_kafka = arguments.product.contains(&Product::Kafka);
     let mut runner = Runner::new(arguments.rate.is_none() && has_kafka);
-    let mut report = Report::default();
+    let mut report = Report::on(std::thread::available_parallelism()?.get());
     let mut failed = Vec::new();
     let began = Instant::now();
-    for workload in &chosen {
+    for workload in chosen {
         let rounds = arguments.rounds.map_or(workload.rounds, NonZeroUsize::get);
         eprintln!(
             "[{} s] {}: {rounds} rounds",
@@ -195,13 +259,7 @@ fn main() -> Result<()> {
         }
         report.push(section);
         println!("{}", report.table(Some(workload.name), arguments.markdown));
-        if let Some(path) = &arguments.svg
-            && last_curve.is_some_and(|last| last.name == workload.name)
-            && let Some(svg) = chart::draw(&report, &chosen)
-        {
-            std::fs::write(path, svg)
-                .with_context(|| format!("cannot write {}", path.display()))?;
-        }
+        arguments.write_files(&report, chosen)?;
     }
     if arguments.markdown && chosen.len() > 1 {
         println!("{}", report.table(None, true));

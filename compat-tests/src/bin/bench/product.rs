@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::ValueEnum;
 use compat_tests::broker::BrokerKind;
+use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, ValueEnum)]
 pub(crate) enum Product {
@@ -34,7 +35,7 @@ impl fmt::Display for Product {
 }
 
 /// How a product's warm-up has ended.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Warmth {
     /// Also where no warm-up is needed.
     #[default]

@@ -1,7 +1,10 @@
 //! Medians and ranges over rounds, verdicts, and the table.
 
+use serde::{Deserialize, Serialize};
+
 use crate::goal::{Base, Goal};
 use crate::product::{Product, Warmth};
+use crate::workload::Workload;
 
 const HEADINGS: [&str; 9] = [
     "work",
@@ -34,7 +37,7 @@ pub(crate) fn figure(name: impl Into<String>, unit: &'static str, value: f64) ->
 }
 
 /// A figure's value in each round, sorted.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct Rounds(Vec<f64>);
 
 impl Rounds {
@@ -65,10 +68,10 @@ impl Rounds {
     }
 }
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct Row {
     name: String,
-    unit: &'static str,
+    unit: String,
     highwater: Rounds,
     kafka: Rounds,
     floor: Rounds,
@@ -85,9 +88,10 @@ impl Row {
 }
 
 /// The outcome of one workload.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Section {
-    name: &'static str,
+    name: String,
+    #[serde(skip)]
     goals: Vec<Goal>,
     rows: Vec<Row>,
     /// Of Apache Kafka, in its least warm round.
@@ -98,9 +102,9 @@ pub(crate) struct Section {
 }
 
 impl Section {
-    pub(crate) fn new(name: &'static str, goals: &[Goal]) -> Self {
+    pub(crate) fn new(name: &str, goals: &[Goal]) -> Self {
         Self {
-            name,
+            name: name.to_owned(),
             goals: goals.to_vec(),
             ..Self::default()
         }
@@ -113,7 +117,7 @@ impl Section {
             let at = at.unwrap_or_else(|| {
                 self.rows.push(Row {
                     name,
-                    unit,
+                    unit: unit.to_owned(),
                     ..Row::default()
                 });
                 self.rows.len() - 1
@@ -132,12 +136,37 @@ impl Section {
 }
 
 /// All figures of a run.
-#[derive(Default)]
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Report {
+    /// Of the machine that was measured.
+    pub(crate) cores: usize,
     sections: Vec<Section>,
 }
 
 impl Report {
+    pub(crate) fn on(cores: usize) -> Self {
+        Self {
+            cores,
+            sections: Vec::new(),
+        }
+    }
+
+    pub(crate) fn has(&self, workload: &str) -> bool {
+        self.sections.iter().any(|section| section.name == workload)
+    }
+
+    /// Keeps only these workloads of a saved report, and gives them their goals, which are not saved.
+    pub(crate) fn narrow_to(&mut self, workloads: &[Workload]) {
+        self.sections.retain_mut(|section| {
+            let found = workloads
+                .iter()
+                .find(|workload| workload.name == section.name);
+            found
+                .inspect(|workload| section.goals.clone_from(&workload.goals))
+                .is_some()
+        });
+    }
+
     pub(crate) fn push(&mut self, mut section: Section) {
         for goal in &section.goals {
             if !section.rows.is_empty() && section.row(goal.figure).is_none() {
@@ -171,7 +200,7 @@ impl Report {
             .filter(|s| only.is_none_or(|only| only == s.name))
         {
             for (i, row) in section.rows.iter().enumerate() {
-                lines.push(self.line(if i == 0 { section.name } else { "" }, section, row));
+                lines.push(self.line(if i == 0 { &section.name } else { "" }, section, row));
             }
             for note in section.notes.iter().chain(&section.doubts) {
                 notes += &format!("- {}: {note}\n", section.name);
@@ -272,7 +301,8 @@ fn as_text(lines: &[Line]) -> String {
         .collect()
 }
 
-fn number(value: Option<f64>) -> String {
+/// At least three significant digits, with commas between thousands.
+pub(crate) fn number(value: Option<f64>) -> String {
     match value {
         None => "–".to_owned(),
         Some(v) if v.abs() >= 1000.0 => {
@@ -314,7 +344,7 @@ mod tests {
         ];
         let mut section = section("a", &goals, &[900.0, 100.0, 200.0], &[4000.0]);
         section.add(Product::Floor, vec![figure("p99", "µs", 80.0)]);
-        let mut report = Report::default();
+        let mut report = Report::on(2);
         report.push(section);
         let line = "| a | p99, µs | 200 (100–900) | 4,000 | 0.050 | 80.0 | 2.50 | ratio ≤ 0.1; ≥ 201; ≤ 2 × floor | met; not met; not met |";
         assert_eq!(report.table(None, true).lines().nth(2), Some(line));
@@ -323,7 +353,7 @@ mod tests {
     #[test]
     fn one_slow_round_misses_a_goal_for_every_round() {
         let goals = [899.0, 900.0].map(|most| at_most("p99", most, Base::Unit).in_every_round());
-        let mut report = Report::default();
+        let mut report = Report::on(2);
         report.push(section("a", &goals, &[100.0, 900.0, 200.0], &[]));
         let table = report.table(None, true);
         let verdicts = "| ≤ 899 in every round; ≤ 900 in every round | not met; met |";
@@ -334,12 +364,31 @@ mod tests {
     fn a_kafka_that_is_not_warm_gives_no_ratio_no_verdict_and_no_curve() {
         let mut section = section("a", &[at_most("p99", 1.0, Base::Kafka)], &[100.0], &[400.0]);
         section.warmth = Warmth::Rising;
-        let mut report = Report::default();
+        let mut report = Report::on(2);
         report.push(section);
         let line = "| a | p99, µs | 100 | 400 | not warm | – | – | ratio ≤ 1 | – |";
         let drawn = [Product::Highwater, Product::Kafka].map(|it| report.median("a", "p99", it));
         assert_eq!(drawn, [Some(100.0), None]);
         assert_eq!(report.table(None, true).lines().nth(2), Some(line));
+    }
+
+    #[test]
+    fn a_saved_report_gives_the_same_table_for_the_chosen_workloads() {
+        let mut plan = crate::plan::all();
+        plan.retain(|workload| workload.name == "produce-1k-one");
+        let mut chosen = section(plan[0].name, &plan[0].goals, &[900.0, 100.0], &[4000.0]);
+        chosen.warmth = Warmth::Rising;
+        chosen.notes.push("a note".to_owned());
+        let mut report = Report::on(2);
+        report.push(chosen);
+        report.push(section("other", &[], &[1.0], &[2.0]));
+
+        let text = serde_json::to_string(&report).unwrap();
+        let mut saved: Report = serde_json::from_str(&text).unwrap();
+        saved.narrow_to(&plan);
+        let table = saved.table(None, true);
+        assert_eq!(table, report.table(Some("produce-1k-one"), true));
+        assert!(table.contains("ratio ≤ 0.6"), "{table}");
     }
 
     #[test]
@@ -349,7 +398,7 @@ mod tests {
             at_most("p99", 2.0, Base::Workload("a")),
             at_most("p50", 1.0, Base::Unit),
         ];
-        let mut report = Report::default();
+        let mut report = Report::on(2);
         report.push(section("a", &[], &[100.0], &[]));
         report.push(section("b", &goals, &[150.0], &[f64::NAN]));
         let table = report.table(Some("b"), true);

@@ -9,7 +9,7 @@ pub(crate) struct Settings {
     pub(crate) measured: Duration,
     /// The cap of a warm-up.
     pub(crate) warm_up: Duration,
-    /// Requests a second of the open loop.
+    /// Requests or records a second of a load at a fixed rate.
     pub(crate) rate: u32,
     pub(crate) scale: f64,
     /// When to act within the period of a client's timer. The rounds are spread evenly from 0 to 1.

@@ -1,5 +1,6 @@
 //! The load: requests encoded once, one blocking socket and one thread a connection.
 
+pub(crate) mod application;
 pub(crate) mod consumer;
 mod coordinator;
 pub(crate) mod fetch;

@@ -1,5 +1,6 @@
 //! The workloads by name, and their goals.
 
+mod applications;
 mod waits;
 
 use std::time::Duration;
@@ -50,6 +51,7 @@ pub(crate) fn all() -> Vec<Workload> {
             "Three brokers",
             SharedCluster,
         )],
+        applications::all(),
         clients_at_full_speed(SharedCluster),
         transactions(SharedCluster),
         share_groups(SharedCluster),

@@ -1,5 +1,6 @@
 //! What is measured. A workload drives one product for one round; rounds and pairing are the runner's.
 
+pub(crate) mod application;
 pub(crate) mod client_waits;
 pub(crate) mod clusters;
 pub(crate) mod distance;

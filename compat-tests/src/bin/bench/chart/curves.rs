@@ -1,15 +1,12 @@
 //! Draws latency over offered load as an SVG: a row of panels for each workload, and a panel for each percentile.
 
+use super::{PRODUCTS, image, translated};
 use crate::load::PERCENTILES;
 use crate::product::Product;
 use crate::report::Report;
 use crate::workload::Workload;
 use crate::workloads::open_loop::{RATE, SHARES, figure_at};
 
-const LINES: [(Product, &str, &str); 2] = [
-    (Product::Highwater, "Highwater", "#0b6bcb"),
-    (Product::Kafka, "Apache Kafka", "#c2570c"),
-];
 /// The area inside a panel's axes, and the distance from one panel to the next, in pixels.
 const PLOT_WIDTH: f64 = 230.0;
 const PLOT_HEIGHT: f64 = 180.0;
@@ -59,21 +56,10 @@ pub(crate) fn draw(report: &Report, workloads: &[Workload]) -> Option<String> {
         PERCENTILES.len() * COLUMN_PITCH + 25,
         rows.len() * ROW_PITCH + 40,
     );
-    let mut svg = vec![
-        format!(r##"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="12" fill="#222">"##),
-        r#"<rect width="100%" height="100%" fill="white"/>"#.to_owned(),
-        r#"<text x="15" y="24" font-size="15">Produce latency at equal load (lower is better; logarithmic axes)</text>"#.to_owned(),
-    ];
-    for (index, (_, name, colour)) in LINES.iter().enumerate() {
-        let x = 660 + 115 * index;
-        svg.push(format!(
-            r#"<text x="{x}" y="24" font-size="15" fill="{colour}">● {name}</text>"#
-        ));
-    }
-    for (index, row) in rows.iter().enumerate() {
-        svg.push(translated(70, 70 + index * ROW_PITCH, row));
-    }
-    Some(svg.join("\n") + "\n</svg>\n")
+    let placed = |(index, row): (usize, &String)| translated(70, 70 + index * ROW_PITCH, row);
+    let content: Vec<String> = rows.iter().enumerate().map(placed).collect();
+    let title = "Produce latency at equal load (lower is better; logarithmic axes)";
+    Some(image(width, height, title, &content))
 }
 
 /// The panels of one workload, which share their axes.
@@ -81,7 +67,7 @@ fn draw_row(report: &Report, workload: &str, title: &str) -> Option<String> {
     let panels = PERCENTILES.map(|(name, _)| {
         (
             name,
-            LINES.map(|(product, ..)| points(report, workload, name, product)),
+            PRODUCTS.map(|(product, ..)| points(report, workload, name, product)),
         )
     });
     let all = || panels.iter().flat_map(|(_, lines)| lines).flatten();
@@ -133,7 +119,7 @@ fn draw_panel(title: &str, lines: &[Vec<Point>], rates: &Axis, latencies: &Axis)
             r#"<text x="-6" y="{y}" dy="4" text-anchor="end">{latency} ms</text>"#
         ));
     }
-    for (points, (.., colour)) in lines.iter().zip(LINES) {
+    for (points, (.., colour)) in lines.iter().zip(PRODUCTS) {
         let mut path = String::new();
         for point in points {
             let (x, y) = (x_of(point.rate), y_of(point.latency_ms));
@@ -149,10 +135,6 @@ fn draw_panel(title: &str, lines: &[Vec<Point>], rates: &Axis, latencies: &Axis)
     svg.join("\n")
 }
 
-fn translated(x: usize, y: usize, content: &str) -> String {
-    format!("<g transform=\"translate({x} {y})\">\n{content}\n</g>")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -160,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_curve_has_a_point_for_each_rate_that_its_product_reached_in_all_rounds() {
-        let mut report = Report::default();
+        let mut report = Report::on(2);
         let plan = crate::plan::all();
         assert_eq!(draw(&report, &plan), None);
         let mut section = Section::new("latency-curve", &[]);

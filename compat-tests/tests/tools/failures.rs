@@ -42,7 +42,7 @@ fn an_unknown_option_ends_with_1_and_help_and_version_with_0() {
         let (status, out, _) = run(tool, &["--help"]);
         assert_eq!(status, 0, "{tool}");
         assert!(out.contains("Usage: "), "{tool}: {out}");
-        let (status, _, err) = run(tool, &[]);
+        let (status, _, err) = run(&format!("kafka-{tool}.sh"), &[]);
         assert_eq!(status, 1, "{tool}: {err}");
         let (status, out, err) = run(tool, &["--version"]);
         assert_eq!((status, err.as_str()), (0, ""), "{tool}: {out}");

@@ -95,7 +95,8 @@ fn run_both(
         let args: Vec<_> = args.iter().map(String::as_str).collect();
         let run = match index {
             0 => java_tools::run(tool, &args, input),
-            _ => own_tools::run(tool, &args, input),
+            // Under its own name, a tool has a default address, which Kafka's lacks.
+            _ => own_tools::run(&format!("kafka-{tool}.sh"), &args, input),
         };
         let run = run.unwrap_or_else(|error| panic!("{error:#}"));
         let back = |text: &str| {

@@ -9,8 +9,8 @@ use clap::error::ErrorKind;
 use highwater_tools::{self as tools, ShortForm};
 
 use super::{
-    Arguments, FAILURE, WRONG_ARGUMENTS, definition, definition_of_tool, parse, print, scripts,
-    single_dash, verbs, wrong_arguments,
+    Arguments, FAILURE, WRONG_ARGUMENTS, definition, definition_of_tool, kafkas_definition, parse,
+    print, scripts, single_dash, verbs, wrong_arguments,
 };
 
 /// How the program was called.
@@ -19,6 +19,8 @@ pub(super) struct Called {
     arguments: Vec<OsString>,
     /// The tool that the program's name stands for: `kafka-topics.sh --list` is `highwater topics --list`.
     script_of: Option<OsString>,
+    /// Whether the first argument was the name of a script, as in `highwater kafka-topics.sh`.
+    has_script_argument: bool,
 }
 
 impl Called {
@@ -35,17 +37,20 @@ impl Called {
             Some("version") => arguments[1] = "--version".into(),
             _ => {}
         }
-        // `highwater kafka-topics.sh` is `highwater topics`.
+        // `highwater kafka-topics.sh` runs the tool `topics`.
+        let mut has_script_argument = false;
         if script_of.is_none()
             && let Some(first) = arguments.get_mut(1)
             && !first.as_encoded_bytes().starts_with(b"-")
             && let Some(tool) = scripts::named_by_program(first)
         {
             *first = tool;
+            has_script_argument = true;
         }
         Called {
             arguments,
             script_of,
+            has_script_argument,
         }
     }
 
@@ -81,6 +86,13 @@ impl Called {
                 definition.try_get_matches_from(&arguments)?;
             }
             arguments.insert(1, tool.clone());
+        } else if self.has_script_argument {
+            kafkas_definition().try_get_matches_from(&arguments)?;
+        } else if arguments.get(1).is_some_and(|name| tools::is_tool(name)) {
+            let mut program = definition();
+            let matches = program.try_get_matches_from_mut(&arguments)?;
+            tools::add_default_connection(&program, &matches, &mut arguments)
+                .map_err(|error| clap::Error::raw(ErrorKind::Io, error))?;
         }
         parse(arguments)
     }

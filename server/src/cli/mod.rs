@@ -216,6 +216,11 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 fn definition() -> clap::Command {
+    tools::with_optional_address(kafkas_definition())
+}
+
+/// The definition under the names of Kafka's scripts, where the tools have only Kafka's ways to name a server.
+fn kafkas_definition() -> clap::Command {
     help::with_groups(tools::with_kafka_values(Arguments::command()))
         .mut_subcommands(help::with_verbs)
 }

@@ -156,7 +156,7 @@ mod tests {
 
     fn error_of(arguments: &[&str]) -> String {
         let words = ["highwater"].iter().chain(arguments);
-        let error = crate::cli::definition()
+        let error = crate::cli::kafkas_definition()
             .try_get_matches_from(words)
             .expect_err("wrong");
         let text = usage_error(&error, "kafka-topics.sh", &[]);

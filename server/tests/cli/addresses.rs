@@ -291,3 +291,31 @@ fn a_node_without_an_http_port_is_ready_only_with_its_registry() {
         printed("health --schema-registry").unwrap();
     }
 }
+
+#[test]
+fn a_tool_without_an_address_uses_the_default_unless_its_login_is_for_other_brokers() {
+    if !is_on_machine(DEBIAN, "") {
+        return;
+    }
+    for offline in [
+        "features version-mapping",
+        "consumer-groups --validate-regex a.*",
+    ] {
+        printed(offline).unwrap();
+    }
+    let refusal = printed("transactions list").unwrap_err();
+    assert!(refusal.contains("no broker at 127.0.0.1:9092"), "{refusal}");
+    let (_node, dir) = start("--topic orders", "");
+    for line in [
+        "transactions list",
+        "topics --describe",
+        "features upgrade --feature eligible.leader.replicas.version=1",
+        "rebalance",
+    ] {
+        printed(line).unwrap();
+    }
+    let file = dir.path().join("client.properties");
+    std::fs::write(&file, "bootstrap.servers=127.0.0.1:19092").unwrap();
+    let refusal = printed(&format!("topics --list -F {}", file.display())).unwrap_err();
+    assert!(refusal.contains("name the brokers with -b"), "{refusal}");
+}

@@ -67,7 +67,13 @@ fn the_name_of_a_kafka_script_is_a_command() {
         ("kafka-cluster.sh", "cluster-tool"),
         ("kafka-storage.sh", "storage"),
     ] {
-        assert_eq!(run(&[script, "--help"]), run(&[command, "--help"]));
+        let [of_script, own] =
+            [script, command].map(|name| printed(&format!("{name} --help")).unwrap());
+        assert_eq!(of_script.lines().next(), own.lines().next());
+        assert!(
+            !of_script.contains("HIGHWATER_BOOTSTRAP_SERVER"),
+            "{of_script}"
+        );
     }
 }
 

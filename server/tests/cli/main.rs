@@ -5,6 +5,7 @@ mod addresses;
 mod arguments;
 mod client_properties;
 mod cluster_id;
+mod connecting;
 mod console;
 mod consumer_groups;
 mod directories;

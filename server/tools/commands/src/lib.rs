@@ -58,5 +58,5 @@ mod topics;
 mod transactions;
 
 #[doc(hidden)]
-pub use short_forms::{SHORT_FORMS, ShortForm};
+pub use short_forms::{SHORT_FORMS, ShortForm, add_default_connection, with_optional_address};
 pub use tool::{Tool, is_tool, named_by_program, scripts, with_kafka_values};

@@ -19,7 +19,7 @@ use crate::releases;
 #[command(mut_group("EitherBootstrap", |group| group.required(false)))]
 pub struct FeaturesArguments {
     #[command(flatten)]
-    bootstrap: Option<EitherBootstrap>,
+    bootstrap: EitherBootstrap,
 
     /// Client properties file, for example with TLS and SASL settings
     #[arg(long, value_name = "FILE")]
@@ -77,9 +77,12 @@ enum FeaturesCommand {
 }
 
 pub(super) async fn run(arguments: FeaturesArguments, out: &mut dyn Write) -> Result<()> {
-    let cluster = || match &arguments.bootstrap {
-        Some(bootstrap) => Ok(bootstrap.cluster(arguments.command_config.as_deref())?),
-        None => bail!("You must specify either --bootstrap-controller or --bootstrap-server."),
+    let bootstrap = &arguments.bootstrap;
+    let cluster = || {
+        if bootstrap.bootstrap_server.is_none() && bootstrap.bootstrap_controller.is_none() {
+            bail!("You must specify either --bootstrap-controller or --bootstrap-server.");
+        }
+        Ok(bootstrap.cluster(arguments.command_config.as_deref())?)
     };
     match arguments.command {
         FeaturesCommand::Describe { node_id } => describe(&cluster()?, node_id, out).await,

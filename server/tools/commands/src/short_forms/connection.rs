@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::{ClientProperties, Cluster};
 use highwater_config::read_properties_file;
@@ -19,15 +19,16 @@ const LOCAL_BROKER: &str = "127.0.0.1:9092";
 /// Where `highwater cluster` keeps its data by default.
 const LOCAL_CLUSTER: &str = "highwater-cluster";
 const SERVER_VARIABLE: &str = "HIGHWATER_BOOTSTRAP_SERVER";
-const CONFIG_VARIABLE: &str = "HIGHWATER_COMMAND_CONFIG";
+pub(super) const CONFIG_VARIABLE: &str = "HIGHWATER_COMMAND_CONFIG";
+pub(super) const ADDRESS_HELP: &str =
+    "Brokers to connect to [env: HIGHWATER_BOOTSTRAP_SERVER] [default: 127.0.0.1:9092]";
 /// How many times to try connecting, [`PAUSE`] apart, so that a broker that is still starting can open its port.
 const TRIES: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(50);
 
 #[derive(Debug, Args)]
 pub(crate) struct Connection {
-    /// Brokers to connect to [env: HIGHWATER_BOOTSTRAP_SERVER] [default: 127.0.0.1:9092]
-    #[arg(short, long, value_name = "HOST:PORT,...")]
+    #[arg(short, long, value_name = "HOST:PORT,...", help = ADDRESS_HELP)]
     bootstrap_server: Option<String>,
 
     /// Client properties file, for example with TLS and SASL settings [env: HIGHWATER_COMMAND_CONFIG]
@@ -40,6 +41,14 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
+    pub(super) fn without_address(file: Option<&PathBuf>, properties: Vec<String>) -> Self {
+        Self {
+            bootstrap_server: None,
+            command_config: file.cloned(),
+            command_property: properties,
+        }
+    }
+
     fn given_address(&self) -> Option<String> {
         let of_variable = || Some(variable(SERVER_VARIABLE)?.to_string_lossy().into_owned());
         self.bootstrap_server.clone().or_else(of_variable)
@@ -72,6 +81,16 @@ impl Connection {
                 "highwater finds no broker at {LOCAL_BROKER}: start one with `highwater`, or add --bootstrap-server HOST:PORT"
             ),
         }
+    }
+
+    /// As [`checked_address`](Self::checked_address), but refuses the default if the client properties are meant for other
+    /// brokers.
+    pub(super) async fn undisputed_address(&self) -> Result<String> {
+        ensure!(
+            self.given_address().is_some() || !self.has_other_servers(),
+            "The property bootstrap.servers is not used, and is not the default {LOCAL_BROKER}: name the brokers with -b"
+        );
+        self.checked_address().await
     }
 
     /// The address that was given, or else the default if a broker listens there, or else the other brokers of its cluster.
@@ -112,22 +131,34 @@ impl Connection {
         )?)
     }
 
-    /// Whether the client properties name other brokers than the local one. A pipe is left unread, and a file that
-    /// cannot be read is reported when the properties are loaded.
+    /// Whether the client properties name other brokers than the local one.
     fn has_other_servers(&self) -> bool {
-        let file = self.file(None).filter(|it| it.is_file());
+        let servers = self.servers_with(self.file(None).as_deref());
+        servers.is_some_and(|servers| ![LOCAL_BROKER, "localhost:9092"].contains(&servers.trim()))
+    }
+
+    /// Whether the client properties of the command line name any brokers, or are in a pipe, which may.
+    pub(super) fn may_name_servers(&self) -> bool {
+        let file = self.command_config.as_deref();
+        file.is_some_and(|file| !file.is_file()) || self.servers_with(file).is_some()
+    }
+
+    /// The brokers that the options' properties name, or else those in `file`. A pipe is left unread, and a file that
+    /// cannot be read is reported when the properties are loaded.
+    fn servers_with(&self, file: Option<&Path>) -> Option<String> {
         let entries = file
-            .and_then(|it| read_properties_file(&it).ok())
+            .filter(|file| file.is_file())
+            .and_then(|file| read_properties_file(file).ok())
             .unwrap_or_default();
-        let of_file = entries.iter().map(|it| (&*it.key, &*it.written));
+        let of_file = entries.iter().map(|entry| (&*entry.key, &*entry.written));
         let of_options = self
             .command_property
             .iter()
-            .filter_map(|it| it.split_once('='));
-        let last = of_file
+            .filter_map(|property| property.split_once('='));
+        let (_, servers) = of_file
             .chain(of_options)
-            .rfind(|(key, _)| ["bootstrap.servers", "metadata.broker.list"].contains(key));
-        last.is_some_and(|(_, servers)| ![LOCAL_BROKER, "localhost:9092"].contains(&servers.trim()))
+            .rfind(|(key, _)| ["bootstrap.servers", "metadata.broker.list"].contains(key))?;
+        Some(servers.to_owned())
     }
 
     pub(crate) async fn cluster(&self) -> Result<Cluster> {

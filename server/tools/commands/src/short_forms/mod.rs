@@ -8,6 +8,7 @@ mod changes;
 mod connection;
 mod list;
 mod local_cluster;
+mod tools;
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -21,6 +22,7 @@ pub(crate) use self::arguments::{Hidden, OptionalTopic, RequiredTopic};
 pub(crate) use self::changes::Changes;
 pub(crate) use self::connection::Connection;
 pub use self::list::SHORT_FORMS;
+pub use self::tools::{add_default_connection, with_optional_address};
 use crate::error::warn;
 use crate::tool::{run_on_stdout, take_hyphen_values};
 

@@ -26,6 +26,13 @@ pub(super) struct Received {
     pub(super) number: u8,
 }
 
+impl Received {
+    pub(super) const END_OF_STDIN: Self = Self {
+        name: "the end of stdin",
+        number: 15,
+    };
+}
+
 impl StopSignals {
     /// Begins to listen; from now on none of them ends the process by itself.
     pub(super) fn listen() -> io::Result<Self> {
@@ -55,7 +62,7 @@ impl StopSignals {
                 2 => Received { name: "SIGINT", number: 2 },
                 _ => Received { name: "SIGTERM", number: 15 },
             },
-            () = end_of(&mut self.stdin) => Received { name: "the end of stdin", number: 15 },
+            () = end_of(&mut self.stdin) => Received::END_OF_STDIN,
         }
     }
 

@@ -1,5 +1,6 @@
 //! `highwater test-cluster`: brokers for one test, in a temporary folder, with a control API for faults.
 
+use std::cell::Cell;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,12 +14,13 @@ use highwater_test_cluster::api::{ControlApi, PREFIX};
 use highwater_test_cluster::folder::{self, TemporaryFolder};
 use highwater_test_cluster::plan::{MAX_BROKERS, Options, Plan, Settings};
 use highwater_web::WebServer;
+use rustix::fs::{FileType, fstat};
 use rustix::process::{Pid, getppid};
 use serde_json::json;
 
 use super::secure::{Secured, SecurityArguments};
 use super::shortcuts::{Topics, allow_registry, topic_variables};
-use super::signals::StopSignals;
+use super::signals::{Received, StopSignals};
 use super::{LogFormat, logging, print};
 use crate::COMMIT;
 
@@ -163,10 +165,23 @@ async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::R
     options.first_client_port = arguments.port.unwrap_or_default();
     options.first_console_port = arguments.console.map(Option::unwrap_or_default);
     let cluster = Arc::new(Cluster::with_options(plan, options)?.with_racks(&arguments.racks)?);
+    let is_ready = Cell::new(false);
     let served = tokio::select! {
-        failed = serve(&cluster, secured.as_ref()) => failed,
-        _ = signals.next() => Ok(()),
-        () = end_of(parent) => Ok(()),
+        failed = serve(&cluster, secured.as_ref(), &is_ready) => failed,
+        received = signals.next() => {
+            match received {
+                _ if is_ready.get() && is_stdin_a_pipe() => {}
+                Received::END_OF_STDIN => {
+                    say_why_it_ends("its stdin is closed. To keep it running, add --ignore-stdin");
+                }
+                signal => say_why_it_ends(&format!("it has received {}", signal.name)),
+            }
+            Ok(())
+        }
+        () = end_of(parent) => {
+            say_why_it_ends("the process that started it has ended");
+            Ok(())
+        }
     };
     cluster.close().await;
     let removed = folder
@@ -176,8 +191,23 @@ async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::R
     Ok(cluster.check_request_faults().map(drop)?)
 }
 
+fn say_why_it_ends(reason: &str) {
+    logging::write_line(format!("highwater: the test cluster ends because {reason}\n").as_bytes());
+}
+
+/// A test that holds such a stdin stops its ready cluster on purpose, by closing the pipe or by a signal, and needs no
+/// explanation. Node.js makes its pipes of sockets.
+fn is_stdin_a_pipe() -> bool {
+    let kind = fstat(std::io::stdin()).map(|stat| FileType::from_raw_mode(stat.st_mode));
+    matches!(kind, Ok(FileType::Fifo | FileType::Socket))
+}
+
 /// Ends only by an error.
-async fn serve(cluster: &Arc<Cluster>, secured: Option<&Secured>) -> anyhow::Result<()> {
+async fn serve(
+    cluster: &Arc<Cluster>,
+    secured: Option<&Secured>,
+    is_ready: &Cell<bool>,
+) -> anyhow::Result<()> {
     let socket = net::listen_on_loopback(0)?;
     let address = socket.local_addr()?;
     cluster.start().await?;
@@ -207,6 +237,7 @@ async fn serve(cluster: &Arc<Cluster>, secured: Option<&Secured>) -> anyhow::Res
         ready["warning"] = json!(warning);
     }
     print(&format!("{ready}\n"));
+    is_ready.set(true);
     tokio::task::spawn_blocking(|| folder::sweep(&std::env::temp_dir()));
     anyhow::bail!(cluster.until_failed().await)
 }

@@ -49,6 +49,7 @@ mod stored_data;
 mod stored_nodes;
 #[path = "../support/mod.rs"]
 mod support;
+mod test_cluster;
 mod text_files;
 
 use support::{child, client, node};

@@ -35,6 +35,7 @@ mod recovery;
 mod registry_gateway;
 mod registry_switches;
 mod release;
+mod replicas;
 mod running;
 mod schema_files;
 mod scripts;

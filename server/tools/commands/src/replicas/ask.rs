@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use highwater_cluster_client::admin::{Direct, KafkaError};
 use highwater_diagnosis::replicas::Selection;
+use highwater_diagnosis::transport::NoReport;
 use highwater_diagnosis::{Query, Report, transport};
 use highwater_host::clock;
 use kafka_protocol::messages::DescribeClusterResponse;
@@ -18,12 +19,21 @@ use tokio::time::timeout_at;
 use super::standard;
 use crate::doctor::{FENCED_FROM, connection_to, patience_with_fenced};
 
-/// A broker that is not fenced, and has given no report.
+/// A broker that has given no report, or none that can be read.
 #[derive(Debug, Serialize)]
 pub(super) struct NoAnswer {
     pub(super) broker: i32,
     pub(super) address: String,
     pub(super) error: String,
+}
+
+pub(super) struct Answers {
+    /// One of each broker that has answered in time.
+    pub(super) reports: Vec<Report>,
+    /// The other brokers, unless they are fenced.
+    pub(super) not_asked: Vec<NoAnswer>,
+    /// The brokers whose own report had to be replaced by the answers to Kafka's requests.
+    pub(super) unreadable: Vec<NoAnswer>,
 }
 
 pub(super) struct Asker {
@@ -33,7 +43,8 @@ pub(super) struct Asker {
     timeout: Duration,
 }
 
-type Answer = Result<(DescribeClusterResponse, Report), KafkaError>;
+/// The last part says why the report is not the broker's own, if the broker has sent one.
+type Answer = Result<(DescribeClusterResponse, Report, Option<NoReport>), KafkaError>;
 
 impl Asker {
     pub(super) fn new(bootstrap: Vec<Direct>, topic: Option<String>, timeout: Duration) -> Self {
@@ -47,12 +58,11 @@ impl Asker {
         }
     }
 
-    /// One report of each broker that answers in time.
-    pub(super) async fn all(&mut self) -> Result<(Vec<Report>, Vec<NoAnswer>)> {
+    pub(super) async fn all(&mut self) -> Result<Answers> {
         let (began, topic) = (clock::now(), self.topic.clone());
         let ask = |direct| with_connection(direct, topic.as_deref());
         let mut asked = FuturesUnordered::from_iter(self.connections.values().cloned().map(ask));
-        let mut reports = BTreeMap::new();
+        let (mut reports, mut unreadable) = (BTreeMap::new(), BTreeMap::new());
         // For the addresses that have answered or failed, why a broker that advertises one has no report.
         let mut failures = BTreeMap::new();
         // The id of the cluster that has answered first, and after how long.
@@ -75,7 +85,7 @@ impl Asker {
             };
             let failure = match answer {
                 Err(error) => error.message,
-                Ok((response, report)) => {
+                Ok((response, report, flaw)) => {
                     let (id, _) =
                         first.get_or_insert((response.cluster_id.clone(), began.elapsed()));
                     if *id == response.cluster_id {
@@ -90,6 +100,14 @@ impl Asker {
                                     self.connections.entry(address).or_insert(Arc::new(other));
                                 asked.push(ask(Arc::clone(other)));
                             }
+                        }
+                        if let Some(flaw) = flaw {
+                            let entry = NoAnswer {
+                                broker: report.broker,
+                                address: direct.address().to_owned(),
+                                error: flaw.to_string(),
+                            };
+                            unreadable.insert(report.broker, entry);
                         }
                         reports.insert(report.broker, report);
                     }
@@ -115,8 +133,11 @@ impl Asker {
                 .unwrap_or_else(|| "no answer in time".to_owned()),
             address,
         });
-        let silent = silent.collect();
-        Ok((reports.into_values().collect(), silent))
+        Ok(Answers {
+            not_asked: silent.collect(),
+            reports: reports.into_values().collect(),
+            unreadable: unreadable.into_values().collect(),
+        })
     }
 }
 
@@ -133,8 +154,10 @@ async fn one(direct: &Direct, topic: Option<&str>) -> Answer {
         |version| transport::request(&query).with_include_fenced_brokers(version >= FENCED_FROM);
     let response = direct.call_unwatched(0..=FENCED_FROM, request).await?;
     KafkaError::check(response.error_code, response.error_message.as_deref())?;
+    let mut flaw = None;
     // Apache Kafka sends no report, so only its address tells which broker has answered.
-    let mut report = transport::report_of(&response).unwrap_or_else(|_| {
+    let mut report = transport::report_of(&response).unwrap_or_else(|error| {
+        flaw = matches!(error, NoReport::Unreadable(_)).then_some(error);
         let is_asked = |broker: &&DescribeClusterBroker| {
             connection_to(direct, broker).is_some_and(|other| other.address() == direct.address())
         };
@@ -150,5 +173,5 @@ async fn one(direct: &Direct, topic: Option<&str>) -> Answer {
     if report.replicas.is_none() {
         report.replicas = Some(standard::replicas(direct, report.broker, topic).await?);
     }
-    Ok((response, report))
+    Ok((response, report, flaw))
 }

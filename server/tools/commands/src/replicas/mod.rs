@@ -4,7 +4,8 @@ mod ask;
 mod print;
 mod standard;
 
-use std::io::{IsTerminal, Write};
+use std::io::{self, IsTerminal, Write};
+use std::os::fd::AsFd as _;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
@@ -14,8 +15,10 @@ use highwater_diagnosis::text::{printable, quoted};
 use highwater_doctor::{PartitionReplicas, replicas};
 use serde::Serialize;
 use serde_json::json;
+use tokio::io::Interest;
+use tokio::net::unix::pipe;
 
-use self::ask::{Asker, NoAnswer};
+use self::ask::{Answers, Asker, NoAnswer};
 use crate::printable::Printable;
 use crate::short_forms::{Connection, ShortCommand};
 
@@ -55,11 +58,18 @@ struct View {
     is_partial: bool,
     /// The brokers that should have answered.
     not_asked: Vec<NoAnswer>,
+    /// The brokers whose reports cannot be read. Of these, the view has only what Kafka's own requests tell.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unreadable: Vec<NoAnswer>,
 }
 
 impl ReplicasArguments {
     async fn look(&self, asker: &mut Asker) -> Result<View> {
-        let (reports, not_asked) = asker.all().await?;
+        let Answers {
+            reports,
+            not_asked,
+            unreadable,
+        } = asker.all().await?;
         let mut partitions = replicas(&reports);
         let count = partitions.len();
         match &self.topic {
@@ -76,6 +86,7 @@ impl ReplicasArguments {
             is_partial: (reports.iter().flat_map(|report| &report.replicas))
                 .any(|listed| listed.is_partial),
             not_asked,
+            unreadable,
         })
     }
 
@@ -89,7 +100,7 @@ impl ReplicasArguments {
 
     /// An outage is what a watch is for, so no error ends it.
     async fn keep_looking(&self, asker: &mut Asker, out: &mut dyn Write) -> Result<()> {
-        let redraws = !self.json && std::io::stdout().is_terminal();
+        let redraws = !self.json && io::stdout().is_terminal();
         let mut shown = String::new();
         loop {
             let text = match self.look(asker).await {
@@ -123,9 +134,29 @@ impl ShortCommand for ReplicasArguments {
         let timeout = Duration::from_millis(self.timeout_ms.into());
         let mut asker = Asker::new(bootstrap, self.topic.clone(), timeout);
         if self.watch {
-            return self.keep_looking(&mut asker, out).await;
+            return tokio::select! {
+                failed = self.keep_looking(&mut asker, out) => failed,
+                () = until_stdout_has_no_reader() => Ok(()),
+            };
         }
         let text = self.text(&self.look(&mut asker).await?)?;
         Ok(Printable(out).write_all(text.as_bytes())?)
     }
+}
+
+/// Completes when the reader of a pipe has ended, as `head` does. Otherwise only the next write would tell.
+async fn until_stdout_has_no_reader() {
+    // Nothing is written through this copy, so stdout can stay blocking.
+    let copy = io::stdout().as_fd().try_clone_to_owned();
+    // A file cannot be waited for, and has no reader to lose.
+    if let Ok(stdout) = copy.and_then(pipe::Sender::from_owned_fd_unchecked) {
+        while let Ok(ready) = stdout.ready(Interest::WRITABLE).await {
+            if ready.is_write_closed() {
+                return;
+            }
+            // This makes the next wait last until the pipe's state changes.
+            let _: io::Result<()> = stdout.try_io(|| Err(io::ErrorKind::WouldBlock.into()));
+        }
+    }
+    std::future::pending().await
 }

@@ -14,6 +14,13 @@ pub(super) fn view(view: &View, has_topic: bool) -> String {
         );
         format!("{}\n", printable(&line))
     }));
+    summary.extend(view.unreadable.iter().map(|unreadable| {
+        let line = format!(
+            "Broker {} at {} is shown without reasons, because {}",
+            unreadable.broker, unreadable.address, unreadable.error
+        );
+        format!("{}\n", printable(&line))
+    }));
     if !has_topic {
         let healthy = match (view.partitions.len(), view.unlisted_healthy) {
             (0, 0) => "There are no partitions that you may describe".to_owned(),

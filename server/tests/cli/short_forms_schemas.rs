@@ -2,9 +2,10 @@
 
 use highwater_test_cluster::{EmbeddedCluster, Requests, When};
 use serde_json::{Value, json};
+use test_kit::wait::until;
 
 use super::child::Running;
-use super::process::{highwater, printed, run, stderr};
+use super::process::{highwater, printed, reserve_port, run, stderr};
 use super::short_forms::Broker;
 
 pub(super) const BUILT_IN: &str = "--override schema.registry.listeners=127.0.0.1:0";
@@ -485,4 +486,30 @@ fn a_load_without_a_registry_is_no_problem_for_the_doctor() {
             "acls --bootstrap-server {server} --add --allow-principal User:other --operation Read --topic _schemas"
         ));
     }
+}
+
+#[test]
+fn a_full_disk_is_named_and_a_schema_is_registered_once_there_is_room() {
+    const FLOOR: &str = "log.dir.min.free.bytes";
+    let (_port, registry) = reserve_port();
+    let broker = Broker::start(&format!(
+        "--override schema.registry.listeners={registry} --override {FLOOR}={}",
+        1_u64 << 60
+    ));
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("order.avsc");
+    std::fs::write(&file, ORDER).unwrap();
+    let server = broker.running.address("://");
+    let register = || run(&["schemas", "register", file.to_str().unwrap(), "-b", &server]);
+    let refused = register();
+    let said = stderr(&refused);
+    assert_eq!(refused.status.code(), Some(1), "{said}");
+    assert!(
+        said.contains("the disk is full") && said.contains(FLOOR),
+        "{said}"
+    );
+    broker.run(&format!(
+        "configs --alter --broker-defaults --add-config {FLOOR}=0"
+    ));
+    until("the schema is registered", || register().status.success());
 }

@@ -12,6 +12,8 @@ use tokio::time::{Instant, timeout_at};
 
 /// Longer than the election after a broker's session has expired, and shorter than the clients' timeouts.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// Long enough for a leader with a full or failed disk to hand over. If no replica can take over, waiting does not help.
+const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// A message is cut here, because it may quote a client's text.
 const MAX_MESSAGE_CHARS: usize = 4000;
@@ -59,6 +61,8 @@ impl From<Error> for ApiError {
 pub(crate) enum Failure {
     /// It may pass by itself. If an append has failed this way, its records may still be committed.
     Retriable(String),
+    /// The leader cannot append, because a disk is full or has failed. It is retried only for a short time.
+    Storage(String),
     Final(ApiError),
 }
 
@@ -94,6 +98,7 @@ impl Failure {
 pub(crate) struct Deadline {
     at: Instant,
     pub(crate) cause: Option<String>,
+    first_storage_failure: Option<Instant>,
 }
 
 impl Deadline {
@@ -101,6 +106,7 @@ impl Deadline {
         Self {
             at: clock::now() + REQUEST_TIMEOUT,
             cause: None,
+            first_storage_failure: None,
         }
     }
 
@@ -130,14 +136,21 @@ impl Deadline {
         &mut self,
         step: impl Future<Output = Result<T>>,
     ) -> Result<Option<T>, ApiError> {
-        match self.wait(step).await? {
-            Ok(done) => Ok(Some(done)),
-            Err(Failure::Final(error)) => Err(error),
-            Err(Failure::Retriable(cause)) => {
-                self.cause = Some(cause);
-                tokio::time::sleep(RETRY_BACKOFF).await;
-                Ok(None)
+        let cause = match self.wait(step).await? {
+            Ok(done) => return Ok(Some(done)),
+            Err(Failure::Final(error)) => return Err(error),
+            Err(Failure::Retriable(cause)) => cause,
+            Err(Failure::Storage(cause)) => {
+                let now = clock::now();
+                if now - *self.first_storage_failure.get_or_insert(now) >= STORAGE_TIMEOUT {
+                    let message = format!("The topic {TOPIC} cannot be written: {cause}");
+                    return Err(ApiError::new(Code::StoreFailed, message));
+                }
+                cause
             }
-        }
+        };
+        self.cause = Some(cause);
+        tokio::time::sleep(RETRY_BACKOFF).await;
+        Ok(None)
     }
 }

@@ -121,7 +121,9 @@ impl Health {
         let state = self.state.lock();
         let problem = match &state.outage {
             Some(Failure::Final(error)) => format!("is unavailable. {}", error.message),
-            Some(Failure::Retriable(cause)) => format!("cannot read the topic {TOPIC}: {cause}"),
+            Some(Failure::Retriable(cause) | Failure::Storage(cause)) => {
+                format!("cannot read the topic {TOPIC}: {cause}")
+            }
             None => format!(
                 "has just failed a request. {}",
                 state.recent_failure()?.message

@@ -171,8 +171,14 @@ impl Topic {
             .with_timeout_ms(COMMIT_TIMEOUT_MS)
             .with_topic_data(vec![topic]);
         let response = self.call(at.leader, BY_TOPIC_ID, request).await?;
-        match first(first(response.responses)?.partition_responses)?.error_code {
+        let partition = first(first(response.responses)?.partition_responses)?;
+        match partition.error_code {
             code if code == CONFLICT.code() => Ok(false),
+            code if code == ResponseError::KafkaStorageError.code() => {
+                let cause = partition.error_message.as_deref();
+                let cause = cause.unwrap_or("its leader's disk is full or has failed");
+                Err(Failure::Storage(cause.to_owned()))
+            }
             code => Failure::check(code).map(|()| true),
         }
     }

@@ -242,6 +242,31 @@ fn each_command_gives_its_result_or_names_the_outage() {
     }
 }
 
+/// The leader has to tell the controller of a deletion that an offline replica misses.
+#[test]
+fn deleting_records_names_the_quorum_that_it_waits_for() {
+    for_highwater_cluster(&ClusterOptions::new().with_controller_apart(), |cluster| {
+        let folder = input_files();
+        let offsets = r#"{"partitions": [{"topic": "orders", "partition": 0, "offset": 1}]}"#;
+        std::fs::write(folder.path().join("offsets"), offsets).unwrap();
+        cluster.create_topic("orders", &[&[1, 2, 3]], &[]);
+        Running::start(cluster, folder.path(), "produce orders --file record").ends_with(0);
+        cluster.kill(2).unwrap();
+        cluster.wait_for_leader_and_isr("orders", 0, 1, &[1, 3]);
+        cluster.kill(CONTROLLER).unwrap();
+        let mut deleting = Running::start(
+            cluster,
+            folder.path(),
+            "delete-records --offset-json-file offsets",
+        );
+        assert!(
+            deleting.is_right("", &[Quorum], Quorum),
+            "{}",
+            deleting.process.log()
+        );
+    });
+}
+
 /// A cluster in which a frozen follower stays in the ISR.
 fn without_timeouts() -> ClusterOptions {
     ClusterOptions::new()

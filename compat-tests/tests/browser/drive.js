@@ -155,7 +155,7 @@ const scenarios = {
   async lessons(browser) {
     const page = await open(browser, url, LAPTOP);
     const lessons = await page.$$eval('[data-lesson]', buttons => buttons.map(button => button.dataset.lesson).filter(Boolean));
-    check(lessons.length === 10, `ten scripts, not ${lessons.length}`);
+    check(lessons.length === 11, `eleven scripts, not ${lessons.length}`);
     for (const lesson of lessons) {
       await click(page, `#lessons [data-lesson="${lesson}"]`);
       await until(page, `${lesson} begins`, () => !document.getElementById('lesson').hidden);
@@ -176,6 +176,11 @@ const scenarios = {
         const failed = await page.evaluate(() => document.querySelector('#steps .failed') && document.getElementById('lesson').innerText);
         check(!failed, `${lesson} failed:\n${failed}`);
         if (lesson === 'network-partition' && step === 4) await screenshot(page, 'playground-lesson');
+        if (lesson === 'epoch-fencing' && step === steps) {
+          await until(page, 'both answers in the narration', () => ['epoch 0 ends at offset 3', 'answers FENCED_LEADER_EPOCH']
+            .every(answer => document.getElementById('events').textContent.includes(answer)));
+          await screenshot(page, 'playground-fenced');
+        }
         if (lesson === 'eligible-replicas') await eligibleReplicas(page, step);
       }
       await until(page, `${lesson} is done`, () => document.getElementById('lesson-detail').textContent.startsWith('✓ Done'));

@@ -9,6 +9,7 @@ use compat_tests::cache::{digest, get_or_install, run, workspace_root};
 use compat_tests::highwater;
 use compat_tests::http::{HttpClient, Response};
 use compat_tests::process::{ManagedProcess, eventually, free_ports_in_a_row};
+use serde_json::Value;
 use tempfile::TempDir;
 
 /// Time for the cluster to come to serve, on a busy machine.
@@ -92,6 +93,22 @@ impl Playground {
         client
             .call(&format!("{method} {path}"), body)
             .expect("answered")
+    }
+
+    /// The rows that the page would show now, by their keys.
+    pub(crate) fn rows(&self) -> Value {
+        // Earlier calls count as open pages until the playground notices that they are closed.
+        let mut client = eventually(START, "room for another page", || {
+            let mut client = HttpClient::connect(("127.0.0.1", self.port))
+                .expect("connected")
+                .with_header("Host", &format!("127.0.0.1:{}", self.port))
+                .with_header("X-Playground-Token", &self.token);
+            client.begin("GET /events", Some(0)).expect("sent");
+            (client.receive_head().expect("answered").status == 200).then_some(client)
+        });
+        let event = client.receive_chunk().expect("read").expect("an event");
+        let event = event.strip_prefix(b"data: ").expect("data");
+        serde_json::from_slice::<Value>(event).expect("JSON")["set"].take()
     }
 
     /// Has an action done.

@@ -75,6 +75,17 @@ pub(crate) enum Action {
         beside: i32,
         offset: i64,
     },
+    /// Fetches once from the leader, as a consumer that believes in this leader epoch. Only lessons use this.
+    #[serde(skip)]
+    FetchInEpoch {
+        offset: i64,
+        leader_epoch: i32,
+    },
+    /// Sends OffsetForLeaderEpoch to the leader, as a consumer that has heard of an election. Only lessons use this.
+    #[serde(skip)]
+    AskEndOfEpoch {
+        leader_epoch: i32,
+    },
     /// Sets the rate of the background producer, in records per second.
     Rate {
         /// 0 stops the producer.
@@ -100,6 +111,7 @@ pub(crate) enum Action {
     },
     /// Runs the lesson's next step, or retries the step that failed.
     Next,
+    /// Leaves the lesson, and undoes its faults and settings.
     Leave,
 }
 

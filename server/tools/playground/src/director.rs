@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
 use highwater_host::task;
 use highwater_test_cluster::network::Links;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, interval, sleep};
+use tokio::time::interval;
 
 use crate::action::Action;
 use crate::admin;
-use crate::consumer::{self, Consumed};
-use crate::lessons::{self, Check, Progress, Seen, Stage, Step};
+use crate::consumer::{self, Answer};
+use crate::guide::STEP_TIMEOUT;
+use crate::lessons::Stage;
 use crate::narrator::{Event, Kind, set};
 use crate::plan::{self, BROKERS, CONTROLLER, NODES};
 use crate::producer::{self, Outcome, Produced};
@@ -23,14 +23,8 @@ use crate::world::{LAG_MS, World};
 const SLOW_BYTES_PER_SECOND: u32 = 200;
 /// The maximum number of in-flight requests of the background producer.
 const MAX_ON_THEIR_WAY: usize = 64;
-/// How long a lesson's step may take until the cluster shows what its text says.
-const STEP_TIMEOUT: Duration = Duration::from_secs(45);
-/// How long the cluster may take to be ready for a lesson.
-const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Long enough to see a follower's append before its next fetch reaches the leader.
 const FETCH_DELAY: Duration = Duration::from_secs(5);
-/// How often a step's check is repeated.
-const LOOK: Duration = Duration::from_millis(100);
 
 impl World {
     /// Performs one action. Preparing a lesson and running a step continue in the background after this returns.
@@ -42,16 +36,12 @@ impl World {
         match action {
             Action::Lesson { name } => self.begin_lesson(&name),
             Action::Next => self.begin_step(),
-            Action::Leave => {
-                self.state.lock().lesson = None;
-                self.set_rate(0);
-                Ok(())
-            }
+            Action::Leave => self.leave_lesson().await,
             action => Box::pin(self.do_now(action)).await,
         }
     }
 
-    async fn do_now(self: &Arc<Self>, action: Action) -> Result<(), String> {
+    pub(crate) async fn do_now(self: &Arc<Self>, action: Action) -> Result<(), String> {
         match action {
             Action::Kill { broker } => {
                 if self.process(broker) == Process::Down {
@@ -130,6 +120,11 @@ impl World {
                 Ok(())
             }
             Action::Consume { beside, offset } => self.consume(beside, offset).await,
+            Action::FetchInEpoch {
+                offset,
+                leader_epoch,
+            } => self.fetch_in_epoch(offset, leader_epoch).await,
+            Action::AskEndOfEpoch { leader_epoch } => self.ask_end_of_epoch(leader_epoch).await,
             Action::Rate { per_second } => {
                 self.say(match per_second {
                     0 => "The producer stops.".to_owned(),
@@ -178,7 +173,7 @@ impl World {
         });
     }
 
-    fn say(&self, text: String) {
+    pub(crate) fn say(&self, text: String) {
         self.add_event(Event::new(Kind::Control, text, ""));
     }
 
@@ -194,10 +189,8 @@ impl World {
     /// The `replica.lag.time.max.ms` for a broker that is started now.
     fn lag_ms(&self) -> u32 {
         let state = self.state.lock();
-        state.lesson.as_ref().map_or_else(
-            || state.lag_ms.values().next().copied().unwrap_or(LAG_MS),
-            |progress| progress.lesson.lag_ms,
-        )
+        let progress = state.lesson.as_ref();
+        progress.map_or(LAG_MS, |progress| progress.lesson.lag_ms)
     }
 
     fn set_cut(&self, from: i32, to: i32, cut: bool) {
@@ -215,24 +208,25 @@ impl World {
     /// The answer that was held may have no records, or the follower may have given up on its connection. So its
     /// fetches still get through, but so slowly that the one which follows the records can be held on its way.
     async fn catch_up_unseen(&self, leader: i32, follower: i32) -> Result<(), String> {
-        let (topic, network) = (self.topic()?, &self.cluster.network);
+        let network = &self.cluster.network;
         network.change(|links| links.set_delay((follower, leader), FETCH_DELAY));
         self.set_cut(leader, follower, false);
         let is_over = || {
             let state = self.state.lock();
             let end = |id| state.view.broker(id).and_then(|it| it.log_end_offset);
-            state.topic != topic || end(follower).is_some() && end(follower) == end(leader)
+            let stage = state.lesson.as_ref().map(|progress| &progress.stage);
+            let is_left = !matches!(stage, Some(Stage::Running(_)));
+            is_left || end(follower).is_some() && end(follower) == end(leader)
         };
         let caught_up = self.until(STEP_TIMEOUT, is_over).await;
-        // Another lesson may have begun, and needs whole links.
-        if caught_up.is_ok() && self.state.lock().topic == topic {
+        if caught_up.is_ok() {
             self.set_cut(follower, leader, true);
         }
         network.change(|links| links.set_delay((follower, leader), Duration::ZERO));
         caught_up.map_err(|()| format!("broker {follower} at the leader's LEO"))
     }
 
-    fn set_rate(&self, per_second: u32) {
+    pub(crate) fn set_rate(&self, per_second: u32) {
         self.rate.send_replace(per_second);
     }
 
@@ -284,18 +278,50 @@ impl World {
         self.on_produced(produced);
     }
 
+    /// The leader and its epoch.
+    fn leadership(&self) -> Result<(i32, i32), String> {
+        let state = self.state.lock();
+        let leader = state.view.leader().ok_or("the partition has no leader")?;
+        Ok((leader.id, state.view.leader_epoch()))
+    }
+
     async fn consume(&self, beside: i32, offset: i64) -> Result<(), String> {
-        let topic = self.topic()?;
-        let leader = self.state.lock().view.decided().and_then(|it| it.leader);
-        let leader = leader.ok_or("the partition has no leader")?;
-        let consumed = consumer::consume(&self.plan, leader, &topic, beside, offset).await?;
-        let Consumed { broker, end_offset } = consumed;
+        let (topic, (leader, _)) = (self.topic()?, self.leadership()?);
+        let answer = consumer::consume(&self.plan, leader, &topic, beside, offset).await?;
         let rack = plan::rack(beside);
-        self.say(format!(
-            "A consumer in {rack} fetches from offset {offset}: broker {broker} serves it, up to offset {end_offset}."
-        ));
-        self.state.lock().consumed = Some(consumed);
+        self.on_answer(
+            &format!("A consumer in {rack} fetches from offset {offset}"),
+            answer,
+        );
         Ok(())
+    }
+
+    async fn fetch_in_epoch(&self, offset: i64, leader_epoch: i32) -> Result<(), String> {
+        let (topic, (leader, _)) = (self.topic()?, self.leadership()?);
+        let answer =
+            consumer::fetch_in_epoch(&self.plan, leader, &topic, offset, leader_epoch).await?;
+        let request =
+            format!("A consumer fetches from offset {offset}, in leader epoch {leader_epoch}");
+        self.on_answer(&request, answer);
+        Ok(())
+    }
+
+    async fn ask_end_of_epoch(&self, asked: i32) -> Result<(), String> {
+        let (topic, (leader, current)) = (self.topic()?, self.leadership()?);
+        let answer = consumer::end_of_epoch(&self.plan, leader, &topic, asked, current).await?;
+        let request = format!("A consumer sends OffsetForLeaderEpoch for leader epoch {asked}");
+        self.on_answer(&request, answer);
+        Ok(())
+    }
+
+    /// Narrates a consumer's request with its answer, and keeps the answer for the step's check.
+    fn on_answer(&self, request: &str, answer: Answer) {
+        let kind = match answer {
+            Answer::Fenced { .. } => Kind::Refused,
+            Answer::Records { .. } | Answer::EndOfEpoch { .. } => Kind::Control,
+        };
+        self.add_event(Event::new(kind, format!("{request}: {answer}."), ""));
+        self.state.lock().answer = Some(answer);
     }
 
     fn refusal(&self, produced: &Produced, error: &str) -> Event {
@@ -353,172 +379,6 @@ impl World {
             }
             rate.mark_unchanged();
         }
-    }
-
-    fn begin_lesson(self: &Arc<Self>, name: &str) -> Result<(), String> {
-        let lesson = lessons::find(name).ok_or_else(|| format!("there is no lesson {name}"))?;
-        let run = {
-            let mut state = self.state.lock();
-            let stage = state.lesson.as_ref().map(|progress| &progress.stage);
-            if matches!(stage, Some(Stage::Preparing | Stage::Running(_))) {
-                return Err("a step of the guided script is still running".to_owned());
-            }
-            state.lessons_begun += 1;
-            let run = state.lessons_begun;
-            state.lesson = Some(Progress::new(run, lesson));
-            run
-        };
-        self.say(format!("Lesson: {}.", lesson.title));
-        let world = Arc::clone(self);
-        task::spawn(async move {
-            let prepared = world.prepare(lesson.lag_ms, lesson.replicas, lesson.min_isr);
-            let prepared = prepared.await;
-            world.in_lesson(run, |progress| progress.on_prepared(prepared));
-        });
-        Ok(())
-    }
-
-    /// Removes all faults, starts all brokers and creates a new topic, so that a lesson begins in the state that its
-    /// text assumes.
-    pub(crate) async fn prepare(
-        self: &Arc<Self>,
-        lag_ms: u32,
-        replicas: &[i32],
-        min_isr: i32,
-    ) -> Result<(), String> {
-        let _alone = self.preparing.lock().await;
-        self.state.lock().is_preparing = true;
-        let prepared = self.make_ready(lag_ms, replicas, min_isr).await;
-        self.state.lock().is_preparing = false;
-        prepared
-    }
-
-    async fn make_ready(
-        self: &Arc<Self>,
-        lag_ms: u32,
-        replicas: &[i32],
-        min_isr: i32,
-    ) -> Result<(), String> {
-        self.set_rate(0);
-        // Forget the old topic first, so that changes to it during the preparation are not narrated.
-        let old = std::mem::take(&mut self.state.lock().topic);
-        self.cluster.network.change(Links::heal);
-        for broker in BROKERS {
-            if self.process(broker) == Process::Frozen {
-                self.set_frozen(broker, false)?;
-            }
-            let started_with = self.state.lock().lag_ms.get(&broker).copied();
-            let is_up = self.process(broker) != Process::Down;
-            if is_up && started_with != Some(lag_ms) {
-                // A broker reads this setting only when it starts.
-                self.kill(broker).await?;
-            }
-        }
-        let down = BROKERS
-            .into_iter()
-            .filter(|id| self.process(*id) == Process::Down);
-        try_join_all(down.map(|broker| self.start(broker, lag_ms))).await?;
-        let deadline = Instant::now() + READY_TIMEOUT;
-        while admin::active_brokers(self.any_client()?).await? < BROKERS.len() {
-            if Instant::now() > deadline {
-                return Err(
-                    "timed out waiting for the controller to unfence all brokers".to_owned(),
-                );
-            }
-            sleep(LOOK).await;
-        }
-        self.new_topic(&old, replicas, min_isr).await?;
-        self.state.lock().acks = -1;
-        let is_ready = || {
-            let state = self.state.lock();
-            let decided = state.view.decided();
-            decided.is_some_and(|decided| {
-                decided.leader == replicas.first().copied()
-                    && decided.isr.len() == replicas.len()
-                    && replicas.iter().all(|id| {
-                        let broker = state.view.broker(*id);
-                        broker.is_some_and(|broker| broker.log_end_offset == Some(0))
-                    })
-            })
-        };
-        self.interest.notify_one();
-        let ready = self.until(READY_TIMEOUT, is_ready).await;
-        ready
-            .map_err(|()| "timed out waiting for the new topic's replicas to be in sync".to_owned())
-    }
-
-    fn begin_step(self: &Arc<Self>) -> Result<(), String> {
-        let (step, before, number, run) = {
-            let mut state = self.state.lock();
-            let number = state.produced_in_all;
-            let before = state.view.clone();
-            let progress = state.lesson.as_mut().ok_or("no guided script is running")?;
-            let step = progress
-                .begin_step()
-                .ok_or("the guided script has no step that can start now")?;
-            let run = progress.run;
-            state.consumed = None;
-            (step, before, number, run)
-        };
-        let world = Arc::clone(self);
-        task::spawn(async move { world.do_step(run, step, &before, number).await });
-        Ok(())
-    }
-
-    /// Performs a step of lesson number `run`, and polls the step's check until it passes or times out, or the user
-    /// leaves the lesson.
-    async fn do_step(
-        self: &Arc<Self>,
-        run: u64,
-        step: &'static Step,
-        before: &super::view::View,
-        from: u64,
-    ) {
-        for action in (step.acts)() {
-            if !self.in_lesson(run, |_| ()) {
-                return;
-            }
-            if let Err(error) = Box::pin(self.do_now(action)).await {
-                let failed = Check::Wait(error);
-                self.in_lesson(run, |progress| progress.on_check(failed, true));
-                return;
-            }
-        }
-        let deadline = Instant::now() + STEP_TIMEOUT;
-        loop {
-            let check = {
-                let state = self.state.lock();
-                let produced: Vec<Produced> = state
-                    .produced
-                    .iter()
-                    .filter(|produced| produced.number >= from)
-                    .cloned()
-                    .collect();
-                (step.check)(&Seen {
-                    now: &state.view,
-                    before,
-                    produced: &produced,
-                    consumed: state.consumed,
-                })
-            };
-            let is_late = Instant::now() > deadline;
-            let is_over = is_late || matches!(check, Check::Done(_));
-            let is_taken = self.in_lesson(run, |progress| progress.on_check(check, is_late));
-            if is_over || !is_taken {
-                return;
-            }
-            sleep(LOOK).await;
-        }
-    }
-
-    /// Applies `change` to the progress of lesson number `run`. Returns `false` if the user has left that lesson.
-    pub(crate) fn in_lesson(&self, run: u64, change: impl FnOnce(&mut Progress)) -> bool {
-        let mut state = self.state.lock();
-        let progress = state.lesson.as_mut();
-        progress
-            .filter(|progress| progress.run == run)
-            .map(change)
-            .is_some()
     }
 }
 

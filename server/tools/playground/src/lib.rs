@@ -4,7 +4,7 @@
 //! Nothing is simulated. The `observer` asks the brokers and reads their logs on disk, which gives a `view`. The
 //! `narrator` explains what has changed, from the views, the controller's decisions and the nodes' log lines. The `world`
 //! holds all of that for the `site`, which streams it to the page. A person or one of the `lessons` sends an `action`, and
-//! the `director` carries it out.
+//! the `director` carries it out. The `guide` leads through a lesson.
 //!
 //! The caller owns the process: its arguments, signals, logging and output.
 
@@ -13,6 +13,7 @@ mod admin;
 mod browser;
 mod consumer;
 mod director;
+mod guide;
 mod lessons;
 mod log_tail;
 mod narrator;
@@ -104,7 +105,7 @@ impl Playground {
         world.cluster.start().await?;
         task::spawn(observer::observe(Arc::clone(world)));
         task::spawn(Arc::clone(world).produce_at_rate());
-        let prepared = world.prepare(LAG_MS, &BROKERS, 2).await;
+        let prepared = world.begin_anew().await;
         prepared
             .map_err(|error| anyhow::anyhow!("{error}; run with --logs for details"))
             .context("the playground's cluster failed to start")

@@ -17,8 +17,7 @@ use hyper::{Method, Request, Response, StatusCode};
 
 use crate::action::Action;
 use crate::page;
-use crate::plan::BROKERS;
-use crate::world::{LAG_MS, World};
+use crate::world::World;
 
 const TOKEN_HEADER: &str = "x-playground-token";
 /// The maximum size of an action's JSON.
@@ -52,8 +51,7 @@ impl PlaygroundSite {
             if !is_reset || !answer.status().is_success() {
                 return answer;
             }
-            world.state.lock().lesson = None;
-            match world.prepare(LAG_MS, &BROKERS, 2).await {
+            match world.begin_anew().await {
                 Ok(()) => answer,
                 Err(reason) => api::refusal(StatusCode::CONFLICT, &reason, None),
             }

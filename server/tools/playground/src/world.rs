@@ -15,7 +15,8 @@ use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::admin;
-use crate::consumer::Consumed;
+use crate::consumer::Answer;
+use crate::guide::OwnSettings;
 use crate::lessons::Progress;
 use crate::log_tail::LogTail;
 use crate::narrator::{self, Event, Kind};
@@ -32,8 +33,8 @@ const MAX_PRODUCED: usize = 40;
 const ONE_MOVE: Duration = Duration::from_secs(4);
 /// A refusal that repeats within this time is shown once.
 const TOLD_AGAIN: Duration = Duration::from_secs(3);
-/// How often [`World::until`] checks its condition.
-const LOOK: Duration = Duration::from_millis(100);
+/// How often a condition that is waited for is checked.
+pub(crate) const LOOK: Duration = Duration::from_millis(100);
 /// `replica.lag.time.max.ms` outside of lessons.
 pub(crate) const LAG_MS: u32 = 10_000;
 
@@ -50,10 +51,12 @@ pub(crate) struct State {
     pub(crate) produced: VecDeque<Produced>,
     pub(crate) produced_in_all: u64,
     pub(crate) values_made: u64,
-    pub(crate) consumed: Option<Consumed>,
+    pub(crate) answer: Option<Answer>,
     pub(crate) lesson: Option<Progress>,
+    /// The user's settings from before the first of consecutive lessons, until they are restored.
+    pub(crate) before_lessons: Option<OwnSettings>,
     pub(crate) lessons_begun: u64,
-    /// Whether the cluster is being prepared, for a lesson or at startup.
+    /// Whether the cluster is being prepared, for a lesson, after one or at startup.
     pub(crate) is_preparing: bool,
     events: VecDeque<(u64, Instant, Event)>,
     events_in_all: u64,
@@ -70,8 +73,8 @@ pub(crate) struct World {
     pub(crate) watchers: Arc<Semaphore>,
     /// Wakes the observer when there is a reason to watch again.
     pub(crate) interest: Notify,
-    /// Held while the cluster is being prepared, so that two preparations do not overlap.
-    pub(crate) preparing: tokio::sync::Mutex<()>,
+    /// Held during a preparation and during each action of a lesson, so that none of them undoes a later one.
+    pub(crate) guiding: tokio::sync::Mutex<()>,
     began: Instant,
 }
 
@@ -90,8 +93,9 @@ impl World {
                 produced: VecDeque::new(),
                 produced_in_all: 0,
                 values_made: 0,
-                consumed: None,
+                answer: None,
                 lesson: None,
+                before_lessons: None,
                 lessons_begun: 0,
                 is_preparing: false,
                 events: VecDeque::new(),
@@ -104,7 +108,7 @@ impl World {
             rate: watch::Sender::new(0),
             watchers: Arc::new(Semaphore::new(MAX_WATCHERS)),
             interest: Notify::new(),
-            preparing: tokio::sync::Mutex::default(),
+            guiding: tokio::sync::Mutex::default(),
             began: Instant::now(),
         }
     }

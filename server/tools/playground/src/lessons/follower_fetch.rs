@@ -2,7 +2,7 @@
 
 use super::{Lesson, Seen, Step, hold, produce, when};
 use crate::action::Action;
-use crate::consumer::Consumed;
+use crate::consumer::Answer;
 
 /// The follower in the consumer's rack.
 const NEAR: i32 = 3;
@@ -83,5 +83,5 @@ fn consume(offset: i64) -> Action {
 
 fn has_read_to(seen: &Seen<'_>, end_offset: i64) -> bool {
     let broker = NEAR;
-    seen.consumed == Some(Consumed { broker, end_offset })
+    seen.answer == Some(Answer::Records { broker, end_offset })
 }

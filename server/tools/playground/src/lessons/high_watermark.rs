@@ -118,7 +118,7 @@ mod tests {
                     now,
                     before: &pictures[0],
                     produced: &[],
-                    consumed: None,
+                    answer: None,
                 };
                 let is_done = matches!((step.check)(&seen), Check::Done(_));
                 assert_eq!(is_done, at == picture, "step {at}, picture {picture}");

@@ -3,6 +3,7 @@
 
 mod after_append;
 mod eligible_replicas;
+mod epoch_fencing;
 mod epoch_truncation;
 mod follower_fetch;
 mod high_watermark;
@@ -15,7 +16,7 @@ mod unclean_recovery;
 use serde_json::{Value, json};
 
 use crate::action::Action;
-use crate::consumer::Consumed;
+use crate::consumer::Answer;
 use crate::producer::Produced;
 use crate::view::View;
 
@@ -55,8 +56,8 @@ pub(crate) struct Seen<'a> {
     pub(crate) before: &'a View,
     /// What was produced since the step began.
     pub(crate) produced: &'a [Produced],
-    /// What was last consumed since the step began.
-    pub(crate) consumed: Option<Consumed>,
+    /// The last answer to a consumer since the step began.
+    pub(crate) answer: Option<Answer>,
 }
 
 #[cfg(test)]
@@ -66,7 +67,7 @@ impl<'a> Seen<'a> {
             now,
             before,
             produced,
-            consumed: None,
+            answer: None,
         }
     }
 }
@@ -136,11 +137,12 @@ fn let_through(from: i32, to: i32) -> Action {
 }
 
 /// All lessons, in the recommended order.
-pub(crate) static LESSONS: [&Lesson; 10] = [
+pub(crate) static LESSONS: [&Lesson; 11] = [
     &high_watermark::LESSON,
     &slow_follower::LESSON,
     &leader_crash::LESSON,
     &network_partition::LESSON,
+    &epoch_fencing::LESSON,
     &min_isr::LESSON,
     &after_append::LESSON,
     &epoch_truncation::LESSON,
@@ -297,7 +299,7 @@ mod tests {
                 now: &view,
                 before: &view,
                 produced: &[],
-                consumed: None,
+                answer: None,
             };
             assert!(
                 matches!((first.check)(&seen), Check::Wait(_)),

@@ -363,13 +363,17 @@ impl World {
             };
             let mut ticks = interval(Duration::from_secs(1) / per_second);
             ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-            while *self.rate.borrow() == per_second {
+            loop {
                 ticks.tick().await;
                 // Limit the in-flight requests, as a real client does. With acks=all they may pile up behind a slow
                 // replica.
                 let Ok(permit) = Arc::clone(&places).acquire_owned().await else {
                     return;
                 };
+                // After the waits, or a last record could reach the topic of a lesson that has stopped the producer.
+                if *self.rate.borrow() != per_second {
+                    break;
+                }
                 let world = Arc::clone(&self);
                 task::spawn(async move {
                     let acks = world.state.lock().acks;

@@ -22,6 +22,11 @@ const SERVER_VARIABLE: &str = "HIGHWATER_BOOTSTRAP_SERVER";
 pub(super) const CONFIG_VARIABLE: &str = "HIGHWATER_COMMAND_CONFIG";
 pub(super) const ADDRESS_HELP: &str =
     "Brokers to connect to [env: HIGHWATER_BOOTSTRAP_SERVER] [default: 127.0.0.1:9092]";
+const SERVER_KEYS: [&str; 3] = [
+    "bootstrap.servers",
+    "metadata.broker.list",
+    "bootstrap.controllers",
+];
 /// How many times to try connecting, [`PAUSE`] apart, so that a broker that is still starting can open its port.
 const TRIES: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(50);
@@ -83,13 +88,22 @@ impl Connection {
         }
     }
 
-    /// As [`checked_address`](Self::checked_address), but refuses the default if the client properties are meant for other
-    /// brokers.
+    /// As [`checked_address`](Self::checked_address), but refuses the default if the client properties may be meant for
+    /// other servers.
     pub(super) async fn undisputed_address(&self) -> Result<String> {
-        ensure!(
-            self.given_address().is_some() || !self.has_other_servers(),
-            "The property bootstrap.servers is not used, and is not the default {LOCAL_BROKER}: name the brokers with -b"
-        );
+        if self.given_address().is_none() {
+            ensure!(
+                !self.has_other_servers(),
+                "The client properties name other servers than the default {LOCAL_BROKER}, and are not used for that: \
+                 name the brokers with -b"
+            );
+            ensure!(
+                self.file(None)
+                    .is_none_or(|file| file.is_file() || !file.exists()),
+                "Client properties in a pipe may be meant for other servers than the default {LOCAL_BROKER}: name the \
+                 brokers with -b"
+            );
+        }
         self.checked_address().await
     }
 
@@ -157,7 +171,7 @@ impl Connection {
             .filter_map(|property| property.split_once('='));
         let (_, servers) = of_file
             .chain(of_options)
-            .rfind(|(key, _)| ["bootstrap.servers", "metadata.broker.list"].contains(key))?;
+            .rfind(|(key, _)| SERVER_KEYS.contains(key))?;
         Some(servers.to_owned())
     }
 

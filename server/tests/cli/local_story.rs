@@ -153,9 +153,17 @@ fn the_story_tells_of_a_truncation_and_of_a_broker_that_hangs() {
 #[test]
 fn the_changes_of_a_start_and_a_stop_are_not_told() {
     let site = Site::new();
-    for _ in 0..2 {
+    for run in 0..2 {
         let mut terminal = Terminal::open(&site, "--topic orders:9");
         terminal.until_shown("Ctrl-C stops all");
+        // This change is told after any that has come before.
+        let topic = format!("marker{run}");
+        site.create(&format!("{topic} --replica-assignment 1:2"));
+        site.tool(&format!(
+            "configs --alter --topic {topic} --add-config highwater.observer.replicas=2"
+        ))
+        .unwrap();
+        terminal.until_shown(&format!("{topic}-0: "));
         let screen = terminal.close();
         assert!(
             !screen.iter().any(|line| line.starts_with("orders")),
@@ -175,6 +183,34 @@ fn a_start_that_fails_says_why_once() {
         .iter()
         .filter(|line| line.contains("'many'") || line.contains(" many "));
     assert_eq!(reasons.count(), 1, "{:#?}", terminal.screen);
+}
+
+#[test]
+fn the_story_begins_without_a_node_that_cannot_start() {
+    let site = Site::new();
+    let options = "--controllers 1";
+    let mut terminal = Terminal::open(&site, options);
+    terminal.until_shown("Ctrl-C stops all");
+    site.create("orders --replica-assignment 1:2");
+    terminal.close();
+    let file = site.dir.path().join("broker-3/meta.properties");
+    let damaged = fs::read_to_string(&file)
+        .unwrap()
+        .replace("node.id=3", "node.id=7");
+    fs::write(file, damaged).unwrap();
+
+    let mut terminal = Terminal::open(
+        &site,
+        &format!("{options} --override min.insync.replicas=2"),
+    );
+    terminal.until_shown("broker 3 has ended (exit code 1)");
+    terminal.until_shown("min.insync.replicas is now 2");
+    terminal.until_shown("A cluster of 3 brokers lacks some nodes");
+    site.signal("broker-2", Signal::KILL);
+    terminal.until_shown("broker 2 has ended");
+    site.signal("broker-1", Signal::KILL);
+    terminal.until_shown(" -> none");
+    terminal.close();
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Tells that all brokers are ready, and what can be done now.
+//! Tells that the nodes have started, and what can be done now.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,8 +18,13 @@ pub(super) fn text(
     took: Duration,
 ) -> String {
     let bootstrap = plan.bootstrap_servers();
+    let state = if pids.len() == nodes.len() {
+        "is ready"
+    } else {
+        "lacks some nodes"
+    };
     let mut text = format!(
-        "\nA cluster of {} brokers is ready ({} ms), data in {}\n",
+        "\nA cluster of {} brokers {state} ({} ms), data in {}\n",
         plan.brokers,
         took.as_millis(),
         plan.data_dir.display()

@@ -8,6 +8,7 @@ mod folder;
 mod outage;
 pub(super) mod output;
 mod plan;
+mod repeats;
 mod settle;
 mod story;
 mod supervisor;
@@ -92,7 +93,7 @@ async fn run(options: &Options, data_dir: &Path) -> anyhow::Result<ExitCode> {
         banner::text(&plan, &nodes, pids, secured.as_ref(), has_log_files, took)
     };
     let code = supervisor
-        .serve(control, &mut signals, settling.run(), banner)
+        .serve(control, &mut signals, &settling, banner)
         .await;
     supervisor.stop(&mut signals).await;
     code

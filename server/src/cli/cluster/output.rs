@@ -99,19 +99,19 @@ impl Output {
         }
     }
 
-    pub(super) fn on_logged(&mut self, node: &NodePlan, line: &str) {
-        if self
-            .left_out
-            .as_ref()
-            .is_some_and(|words| line.contains(words))
-        {
-            return;
+    /// `has_outage` says that a node is down, stopping, or starting again.
+    pub(super) fn on_logged(&mut self, node: &NodePlan, line: &str, has_outage: bool) {
+        let is_shown = (self.left_out.as_ref()).is_none_or(|words| !line.contains(words));
+        match &mut self.story {
+            Some((story, files)) => {
+                files.append(node, line);
+                if is_shown {
+                    print_all(story.on_line(node, line, has_outage, Instant::now()));
+                }
+            }
+            None if is_shown => print_line(&node.name, line),
+            None => {}
         }
-        let Some((story, files)) = &mut self.story else {
-            return print_line(&node.name, line);
-        };
-        files.append(node, line);
-        print_all(story.on_line(node, line, Instant::now()));
     }
 
     /// `line` is what the node has printed.
@@ -162,14 +162,17 @@ impl Output {
             return print_plain(&ended);
         }
         print_plain(&format!("{ended}. Start it again with: {restart}"));
-        if story.is_serving() && node.is_controller && !outages.has_majority() {
+        // Nodes that refuse their settings all exit, and advice on the quorum would mislead.
+        if (story.is_serving() || !end.has_exit_code())
+            && node.is_controller
+            && !outages.has_majority()
+        {
             print_plain(NO_MAJORITY);
             print_all(outages.advice_on_controllers(node));
         }
-        print_all(story.on_ended(node));
+        print_all(story.on_ended(node, Instant::now()));
     }
 
-    /// `has_outage` says that a node is down, stopping, or starting again.
     pub(super) fn on_tick(&mut self, has_outage: bool) {
         if let Some((story, _)) = &mut self.story {
             print_all(story.on_tick(has_outage, Instant::now()));
@@ -186,6 +189,10 @@ pub(super) enum End {
 }
 
 impl End {
+    fn has_exit_code(&self) -> bool {
+        matches!(self, End::Exited(Ok(status)) if status.code().is_some())
+    }
+
     fn in_full(&self) -> String {
         match self {
             End::Exited(Ok(status)) => status.to_string(),

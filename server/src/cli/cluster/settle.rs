@@ -15,6 +15,7 @@ use super::plan::{ClusterPlan, NodePlan};
 use crate::cli::in_full;
 use crate::cli::ready::{connection_options, program};
 use crate::cli::secure::Secured;
+use crate::cli::shortcuts::is_among;
 
 const CLIENT_ID: &str = "highwater-cluster";
 const CALL_TIMEOUT_MS: i32 = 10_000;
@@ -34,6 +35,8 @@ pub(super) struct Settling<'a> {
     client_file: Option<PathBuf>,
     /// What a command needs to connect, with a blank before it.
     connection: String,
+    /// Whether there are several brokers, and no security settings of the user's own, for which this has no login.
+    may_spread: bool,
     may_elect: bool,
     last_run: LastRun,
     this_run: LastRun,
@@ -53,6 +56,8 @@ impl<'a> Settling<'a> {
             plan,
             client_file: secured.map(Secured::client_file),
             connection: connection_options(&plan.bootstrap_servers(), secured),
+            may_spread: plan.brokers > 1
+                && !is_among("listener.security.protocol.map", &plan.overrides),
             may_elect: !rebalance.is_some_and(|value| value.eq_ignore_ascii_case("false")),
             last_run,
             this_run,
@@ -70,32 +75,32 @@ impl<'a> Settling<'a> {
     }
 
     /// The cluster runs whatever fails here.
-    pub(super) async fn run(mut self) -> Settled {
-        let (mut lines, program, connection) = (Vec::new(), program(), &self.connection);
-        if self.plan.brokers > 1
+    pub(super) async fn run(&self) -> Settled {
+        let (mut lines, mut this_run) = (Vec::new(), self.this_run);
+        if self.may_spread
             && let Err(error) = self.spread_leaders().await
         {
             lines.push(format!(
-                "warning: cannot move the partitions to their preferred leaders ({error}). To do that: {program} \
-                 leader-election{connection} --election-type preferred --all-topic-partitions"
+                "warning: cannot move the partitions to their preferred leaders ({error}). To do that: {} \
+                 leader-election{} --election-type preferred --all-topic-partitions",
+                program(),
+                self.connection
             ));
         }
         if let Some(value) = self.new_min_isr() {
             lines.push(match self.set_min_isr(value).await {
-                Ok(()) => format!("{MIN_INSYNC_REPLICAS} is now {value}, for all topics that do not set their own"),
+                Ok(()) => format!(
+                    "{MIN_INSYNC_REPLICAS} is now {value}, for all topics that do not set their own"
+                ),
                 Err(error) => {
                     // The next start tries again.
-                    self.this_run.min_insync_replicas = self.last_run.min_insync_replicas;
-                    format!(
-                        "warning: {MIN_INSYNC_REPLICAS}={value} is not in effect ({error}). To set it: {program} \
-                         configs{connection} --alter --entity-type brokers --entity-default --add-config \
-                         {MIN_INSYNC_REPLICAS}={value}"
-                    )
+                    this_run.min_insync_replicas = self.last_run.min_insync_replicas;
+                    self.not_in_effect(value, &error.to_string())
                 }
             });
         }
-        if self.this_run != self.last_run
-            && let Err(error) = self.this_run.write(&self.plan.data_dir)
+        if this_run != self.last_run
+            && let Err(error) = this_run.write(&self.plan.data_dir)
         {
             lines.push(format!("warning: {}", in_full(&error)));
         }
@@ -107,8 +112,26 @@ impl<'a> Settling<'a> {
         }
     }
 
+    /// The result if so many nodes have ended that no request can succeed.
+    pub(super) fn given_up(&self) -> Settled {
+        let warning = |value| self.not_in_effect(value, "too few nodes are running");
+        Settled {
+            lines: Vec::from_iter(self.new_min_isr().map(warning)),
+            metadata_offset: None,
+        }
+    }
+
+    fn not_in_effect(&self, value: i32, reason: &str) -> String {
+        format!(
+            "warning: {MIN_INSYNC_REPLICAS}={value} is not in effect ({reason}). To set it: {} configs{} --alter \
+             --entity-type brokers --entity-default --add-config {MIN_INSYNC_REPLICAS}={value}",
+            program(),
+            self.connection
+        )
+    }
+
     async fn metadata_offset(&self) -> Result<Option<i64>, KafkaError> {
-        if self.plan.brokers == 1 {
+        if !self.may_spread {
             return Ok(None);
         }
         let request = requests::describe_quorum(CLUSTER_METADATA_TOPIC);

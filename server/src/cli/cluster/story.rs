@@ -1,9 +1,9 @@
 //! Picks from the log lines of all nodes those that a person at the terminal needs. This module does no I/O.
 
-use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use super::plan::NodePlan;
+use super::repeats::Repeats;
 use super::teller::{Change, Teller};
 
 /// The module that logs the changes of leaders and ISRs, and what ends each of its lines.
@@ -26,8 +26,6 @@ const OF_OUTAGES: [&str; 10] = [
 ];
 /// How long such a warning is held back: the other nodes may notice an end before this process does.
 const HOLD: Duration = Duration::from_millis(500);
-/// A warning is not repeated for so long, whichever node logs it.
-const REPEAT_AFTER: Duration = Duration::from_secs(10);
 
 /// Its methods return the lines to print.
 #[derive(Default)]
@@ -35,8 +33,15 @@ pub(super) struct Story {
     /// Between the banner and the stop. Before and after, every partition changes, and that is no news.
     is_serving: bool,
     teller: Teller,
-    held: Vec<(Instant, String)>,
-    recent_warnings: HashMap<String, Instant>,
+    repeats: Repeats,
+    /// A warning that is held back, and all lines after it, so that they keep their order.
+    held: Vec<Line>,
+}
+
+struct Line {
+    text: String,
+    /// For a warning that an outage would explain, when it was read.
+    unexplained_since: Option<Instant>,
 }
 
 impl Story {
@@ -54,61 +59,79 @@ impl Story {
         self.is_serving = false;
     }
 
-    pub(super) fn on_line(&mut self, node: &NodePlan, line: &str, now: Instant) -> Vec<String> {
-        let Some((level, target, message)) = parts(line) else {
-            // Why a node cannot start, or a panic.
-            return Vec::from_iter(self.warning(node, "", line, now));
-        };
-        let told = match level {
+    /// `has_outage` says that a node is known to be away.
+    pub(super) fn on_line(
+        &mut self,
+        node: &NodePlan,
+        line: &str,
+        has_outage: bool,
+        now: Instant,
+    ) -> Vec<String> {
+        // Other lines say why a node cannot start, or are a panic's.
+        let (level, target, message) = parts(line).unwrap_or(("", "", line));
+        let name = node.title();
+        let text = match level {
             "INFO" if target == STATE_CHANGE => {
-                let lines = change(node, message, now).map(|change| self.teller.on_change(change));
-                return self.if_serving(lines.unwrap_or_default());
-            }
-            "INFO" => truncation(node, message),
-            "WARN" if OF_OUTAGES.iter().any(|start| message.starts_with(start)) => {
-                let warning = self.warning(node, "warning: ", message, now);
-                self.held.extend(warning.map(|warning| (now, warning)));
+                let changes =
+                    change(node, message, now).map(|change| self.teller.on_change(change));
+                self.add_changes(changes.unwrap_or_default());
                 None
             }
-            "WARN" => self.warning(node, "warning: ", message, now),
-            "ERROR" => self.warning(node, "error: ", message, now),
+            "INFO" => truncation(node, message),
+            "WARN" => Some(format!("{name}: warning: {message}")),
+            "ERROR" => Some(format!("{name}: error: {message}")),
+            "" => Some(format!("{name}: {message}")),
             _ => None,
         };
-        Vec::from_iter(told)
-    }
-
-    pub(super) fn on_ended(&mut self, node: &NodePlan) -> Vec<String> {
-        self.held.clear();
-        let lines = self.teller.on_ended(node.id);
-        self.if_serving(lines)
-    }
-
-    /// `has_outage` says that a node is known to be away, which explains the warnings that are held back.
-    pub(super) fn on_tick(&mut self, has_outage: bool, now: Instant) -> Vec<String> {
-        self.recent_warnings
-            .retain(|_, at| now - *at < REPEAT_AFTER);
-        if has_outage {
-            self.held.clear();
+        let is_of_outage = OF_OUTAGES.iter().any(|start| message.starts_with(start));
+        if let Some(text) = text
+            && !(is_of_outage && has_outage)
+            // The node's name is in the paths of its files.
+            && self.repeats.admits(message.replace(&node.name, "NODE"), now)
+        {
+            let unexplained_since = is_of_outage.then_some(now);
+            self.held.push(Line {
+                text,
+                unexplained_since,
+            });
         }
-        let overdue = self.held.extract_if(.., |(at, _)| now - *at >= HOLD);
-        let mut lines = Vec::from_iter(overdue.map(|(_, warning)| warning));
+        self.release(has_outage, now)
+    }
+
+    pub(super) fn on_ended(&mut self, node: &NodePlan, now: Instant) -> Vec<String> {
+        let changes = self.teller.on_ended(node.id);
+        self.add_changes(changes);
+        self.release(true, now)
+    }
+
+    pub(super) fn on_tick(&mut self, has_outage: bool, now: Instant) -> Vec<String> {
         let changes = self.teller.on_tick(now);
-        lines.extend(self.if_serving(changes));
+        self.add_changes(changes);
+        let mut lines = self.release(has_outage, now);
+        lines.extend(self.repeats.on_tick(now));
         lines
     }
 
-    fn if_serving(&self, changes: Vec<String>) -> Vec<String> {
-        if self.is_serving { changes } else { Vec::new() }
+    fn add_changes(&mut self, changes: Vec<String>) {
+        if self.is_serving {
+            self.held.extend(changes.into_iter().map(|text| Line {
+                text,
+                unexplained_since: None,
+            }));
+        }
     }
 
-    fn warning(&mut self, node: &NodePlan, kind: &str, text: &str, now: Instant) -> Option<String> {
-        // The name is in the paths of the node's files.
-        let alike = text.replace(&node.name, "");
-        if (self.recent_warnings.get(&alike)).is_some_and(|at| now - *at < REPEAT_AFTER) {
-            return None;
+    /// The lines up to the first that may yet be explained.
+    fn release(&mut self, has_outage: bool, now: Instant) -> Vec<String> {
+        if has_outage {
+            self.held.retain(|line| line.unexplained_since.is_none());
         }
-        self.recent_warnings.insert(alike, now);
-        Some(format!("{}: {kind}{text}", node.title()))
+        let is_due = |line: &&Line| {
+            line.unexplained_since
+                .is_none_or(|since| now - since >= HOLD)
+        };
+        let due = self.held.iter().take_while(is_due).count();
+        self.held.drain(..due).map(|line| line.text).collect()
     }
 }
 
@@ -156,40 +179,71 @@ mod tests {
     }
 
     #[test]
-    fn the_warning_of_an_outage_is_shown_only_if_no_node_is_away() {
+    fn the_warning_of_an_outage_is_shown_in_its_place_unless_a_node_is_away() {
         let (nodes, now, mut story) = (plan(3).nodes().unwrap(), Instant::now(), Story::default());
-        let fence = |story: &mut Story, id| {
-            let line = log_line("WARN", "a::b", &format!("{} broker_id={id}", OF_OUTAGES[0]));
-            assert!(story.on_line(&nodes[0], &line, now).is_empty());
-            assert!(story.on_tick(false, now).is_empty());
+        story.on_banner(None);
+        let fence = |story: &mut Story, id, has_outage| {
+            let warning = log_line("WARN", "a::b", &format!("{} broker_id={id}", OF_OUTAGES[0]));
+            let change = log_line(
+                "INFO",
+                STATE_CHANGE,
+                &format!("t-0: without {id}{OFFSET_FIELD}{id}"),
+            );
+            [warning, change]
+                .map(|line| story.on_line(&nodes[0], &line, has_outage, now))
+                .concat()
         };
-        fence(&mut story, 1);
-        assert!(story.on_tick(true, now + HOLD).is_empty());
-        fence(&mut story, 2);
-        story.on_ended(&nodes[1]);
-        fence(&mut story, 3);
+        assert_eq!(fence(&mut story, 1, true), ["t-0: without 1"]);
+        assert!(fence(&mut story, 2, false).is_empty());
+        assert_eq!(story.on_ended(&nodes[1], now), ["t-0: without 2"]);
+        assert!(fence(&mut story, 3, false).is_empty());
+        assert!(story.on_tick(false, now).is_empty());
         assert_eq!(
             story.on_tick(false, now + HOLD),
-            ["broker 1: warning: fenced a broker that is silent broker_id=3"]
+            [
+                "broker 1: warning: fenced a broker that is silent broker_id=3",
+                "t-0: without 3"
+            ]
         );
     }
 
     #[test]
     fn what_all_nodes_complain_of_is_shown_once() {
         let (nodes, now, mut story) = (plan(3).nodes().unwrap(), Instant::now(), Story::default());
-        for (line, told) in [
-            (
-                log_line("ERROR", "a::b", "no disk: full"),
-                "broker 1: error: no disk: full",
-            ),
-            (
-                "highwater: invalid key: x".to_owned(),
-                "broker 1: highwater: invalid key: x",
-            ),
-        ] {
-            assert_eq!(story.on_line(&nodes[0], &line, now), [told]);
-            assert!(story.on_line(&nodes[1], &line, now).is_empty());
-            assert_eq!(story.on_line(&nodes[0], &line, now + REPEAT_AFTER), [told]);
+        let mut all = |line: &str| {
+            let of_node =
+                |node: &NodePlan| story.on_line(node, &line.replace('@', &node.name), false, now);
+            Vec::from_iter(nodes.iter().flat_map(of_node))
+        };
+        assert_eq!(
+            all(&log_line("ERROR", "a::b", "no disk: full")),
+            ["broker 1: error: no disk: full"]
+        );
+        assert_eq!(
+            all("highwater: @.properties is wrong"),
+            ["broker 1: highwater: broker-1.properties is wrong"]
+        );
+    }
+
+    #[test]
+    fn the_nodes_still_log_these_words() {
+        let sources = [
+            include_str!("../../../control-plane/controller/src/background.rs"),
+            include_str!("../../../control-plane/controller/src/quorum/leading.rs"),
+            include_str!("../../../control-plane/controller/src/quorum/reachable.rs"),
+            include_str!("../../../node/broker/src/broker/leadership_log.rs"),
+            include_str!("../../../node/broker/src/broker/session.rs"),
+            include_str!("../../../node/peer/src/controller_registration.rs"),
+            include_str!("../../../node/peer/src/lifecycle/task.rs"),
+            include_str!("../../../../replication/src/runtime/alter_partition.rs"),
+            include_str!("../../../../replication/src/runtime/fetcher/task.rs"),
+        ];
+        for start in OF_OUTAGES {
+            let literal = format!("\"{start}");
+            assert!(
+                sources.iter().any(|source| source.contains(&literal)),
+                "{start}"
+            );
         }
     }
 }

@@ -13,7 +13,7 @@ use super::control::{Control, Replies, Reply, StartRequest};
 use super::outage::{Outages, PROBE_INTERVAL};
 use super::output::{End, Output};
 use super::plan::{FIRST_DEDICATED_ID, NodePlan};
-use super::settle::Settled;
+use super::settle::Settling;
 use crate::cli::signals::StopSignals;
 use crate::cli::{FAILURE, in_full};
 
@@ -21,7 +21,7 @@ use crate::cli::{FAILURE, in_full};
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a node that seems to run is watched before a request to start it is answered: the line before in a script
 /// may have sent it a signal.
-const SIGNAL_DELAY: Duration = Duration::from_secs(1);
+const SIGNAL_DELAY: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
@@ -48,8 +48,10 @@ pub(super) struct Supervisor<'a> {
     output: Output,
     outages: Outages<'a>,
     children: BTreeMap<u16, Child>,
-    /// The nodes that the banner waits for.
-    never_ready: BTreeSet<u16>,
+    /// The nodes that have not yet become ready or ended for the first time. The banner waits for them.
+    starting: BTreeSet<u16>,
+    /// Whether any broker has ever been ready.
+    has_served: bool,
     sender: mpsc::Sender<NodeEvent>,
     events: mpsc::Receiver<NodeEvent>,
 }
@@ -69,28 +71,39 @@ impl<'a> Supervisor<'a> {
             output,
             outages: Outages::new(nodes),
             children: BTreeMap::new(),
-            never_ready: nodes.iter().map(|node| node.id).collect(),
+            starting: nodes.iter().map(|node| node.id).collect(),
+            has_served: false,
             sender,
             events,
         }
     }
 
-    /// Starts all nodes, and reports what becomes of them until a signal comes or none is left. When they are ready, it
-    /// awaits `settling`, prints its lines, and then the `banner` for their pids and for whether they log to files.
+    /// Starts all nodes, and reports what becomes of them until a signal comes or none is left. When they have started,
+    /// it runs `settling`, and prints the `banner` for their pids and for whether they log to files.
     pub(super) async fn serve(
         &mut self,
         mut control: Control,
         signals: &mut StopSignals,
-        settling: impl Future<Output = Settled>,
+        settling: &Settling<'_>,
         banner: impl Fn(&BTreeMap<u16, u32>, bool) -> String,
     ) -> anyhow::Result<ExitCode> {
         for node in self.nodes {
             self.start(node, Vec::new())?;
         }
-        let (mut settling, mut is_settled) = (pin!(settling), false);
+        let (mut settled, mut has_banner) = (pin!(settling.run()), false);
         let mut ticks = interval(PROBE_INTERVAL);
         while !self.is_over() {
             let due = self.next_answer();
+            let is_settling = !has_banner && self.starting.is_empty() && self.has_served;
+            let can_answer =
+                self.outages.has_majority() && self.outages.running().any(|node| node.is_broker);
+            let settled = async {
+                if can_answer {
+                    settled.as_mut().await
+                } else {
+                    settling.given_up()
+                }
+            };
             tokio::select! {
                 received = signals.next() => {
                     self.output.say(&format!("{}: stopping", received.name));
@@ -100,8 +113,8 @@ impl<'a> Supervisor<'a> {
                 Some(request) = control.requests.recv() => self.on_request(&request),
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => self.answer_for_running(),
                 _ = ticks.tick() => self.on_tick(),
-                settled = &mut settling, if self.never_ready.is_empty() && !is_settled => {
-                    is_settled = true;
+                settled = settled, if is_settling => {
+                    has_banner = true;
                     settled.lines.iter().for_each(|line| self.output.say(line));
                     let pids = self.children.iter().map(|(id, child)| (*id, child.node.pid));
                     let banner = banner(&pids.collect(), self.output.has_log_files());
@@ -116,7 +129,7 @@ impl<'a> Supervisor<'a> {
     /// Dedicated controllers wait for their brokers to return, unless those have failed to start.
     fn is_over(&self) -> bool {
         let mut running = self.outages.running();
-        !running.any(|node| node.is_broker || self.never_ready.is_empty())
+        !running.any(|node| node.is_broker || self.has_served)
     }
 
     fn start(&mut self, plan: &NodePlan, until_ready: Vec<Replies>) -> anyhow::Result<()> {
@@ -139,19 +152,20 @@ impl<'a> Supervisor<'a> {
     }
 
     fn on_event(&mut self, event: NodeEvent) {
-        let id = event.id();
+        let (id, has_outage) = (event.id(), self.has_outage());
         let node = self.nodes.iter().find(|node| node.id == id);
         let Some((node, child)) = node.zip(self.children.get_mut(&id)) else {
             return;
         };
         match event {
             NodeEvent::Logged { line, .. } => {
-                self.output.on_logged(node, &line);
+                self.output.on_logged(node, &line, has_outage);
                 child.last_line = line;
             }
             NodeEvent::Ready { line, .. } => {
                 child.phase = Phase::Ready;
-                self.never_ready.remove(&id);
+                self.starting.remove(&id);
+                self.has_served |= node.is_broker;
                 self.output.on_ready(node, &line);
                 let ready = format!(
                     "{} is ready on {}, pid {}",
@@ -179,6 +193,7 @@ impl<'a> Supervisor<'a> {
             ))
         });
         self.probe();
+        self.starting.remove(&node.id);
         self.outages.on_exited(node.id);
         let requests = Vec::from_iter(child.until_ended.into_iter().map(|(_, replies)| replies));
         let is_last = self.is_over() && requests.is_empty();
@@ -257,12 +272,17 @@ impl<'a> Supervisor<'a> {
 
     fn on_tick(&mut self) {
         self.probe();
-        let is_away = |node: &NodePlan| match self.children.get(&node.id) {
-            Some(child) => child.phase != Phase::Ready && !self.never_ready.contains(&node.id),
-            None => self.outages.is_down(node.id),
-        };
-        let has_outage = self.nodes.iter().any(is_away);
-        self.output.on_tick(has_outage);
+        self.output.on_tick(self.has_outage());
+    }
+
+    /// Whether a node is down, stopping, or starting again.
+    fn has_outage(&self) -> bool {
+        self.nodes
+            .iter()
+            .any(|node| match self.children.get(&node.id) {
+                Some(child) => child.phase != Phase::Ready && !self.starting.contains(&node.id),
+                None => self.outages.is_down(node.id),
+            })
     }
 
     /// Reports the nodes that the user has started or ended by hand.

@@ -37,7 +37,7 @@ use tokio::time::Instant;
 use self::cursor::{Cursor, Fetching};
 use self::ends::Ends;
 use self::list::{List, Listed};
-use self::slots::Slots;
+use self::slots::{Filter, Slots};
 use self::writers::Writer;
 
 const MAX_CURSORS: usize = 64;
@@ -77,6 +77,7 @@ pub(crate) struct Connection {
     id: u64,
     client: Client,
     cursors: Slots<Cursor, MAX_CURSORS>,
+    cursor_filter: Filter,
     /// The memory of `cursors`.
     tally: Mutex<Option<Tally>>,
     /// The topics of the partitions for which `cursors` had no room.
@@ -276,15 +277,19 @@ impl Readers {
         // A Fibonacci hash spreads the partitions of several topics over the slots.
         let (_, topic) = partition.topic_id().0.as_u64_pair();
         let key = topic.wrapping_add(partition.topic_partition().partition.unsigned_abs().into());
-        let place = (key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 58) as usize;
-        let cursor = connection.cursors.find_or_add(
-            place,
-            |cursor| cursor.is_in(partition),
-            || {
-                self.admit_cursor(connection)
-                    .then(|| Cursor::new(partition))
-            },
-        );
+        let hash = key.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let (cursors, filter) = (&connection.cursors, &connection.cursor_filter);
+        let new = || {
+            self.admit_cursor(connection).then(|| {
+                filter.add(hash);
+                Cursor::new(partition)
+            })
+        };
+        let cursor = if cursors.has_overflowed() && filter.excludes(hash, MAX_CURSORS) {
+            None
+        } else {
+            cursors.find_or_add((hash >> 58) as usize, |cursor| cursor.is_in(partition), new)
+        };
         if cursor.is_none() && !connection.untracked.has_overflowed() {
             let id = partition.topic_id();
             (connection.untracked).find_or_add(

@@ -21,6 +21,7 @@ use super::metrics::ReplicationMetrics;
 use super::settings::ReplicaSettings;
 use super::throttle::Throttle;
 use super::traffic::TrafficByTopic;
+use super::watch_group::WatchGroups;
 use crate::cluster::ClusterImage;
 use crate::state::leadership::{BrokerDirectory, BrokerStanding, Moment};
 
@@ -44,6 +45,7 @@ pub struct ReplicaContext {
     pub(super) follower_disks: FollowerDisks,
     metrics: ReplicationMetrics,
     pub(super) traffic: TrafficByTopic,
+    pub(super) watch_groups: WatchGroups,
     leader_throttle: Throttle,
     follower_throttle: Throttle,
     /// Notified when a replica may have changed its log directory, or become usable or unusable.
@@ -70,6 +72,7 @@ impl ReplicaContext {
             follower_disks: FollowerDisks::default(),
             metrics: ReplicationMetrics::default(),
             traffic: TrafficByTopic::default(),
+            watch_groups: WatchGroups::default(),
             leader_throttle: Throttle::default(),
             follower_throttle: Throttle::default(),
             places: Notify::new(),

@@ -65,6 +65,8 @@ pub mod throttle;
 pub mod topic_settings;
 #[doc(hidden)]
 pub mod traffic;
+#[doc(hidden)]
+pub mod watch_group;
 
 #[cfg(test)]
 mod testing;

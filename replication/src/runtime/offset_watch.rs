@@ -17,12 +17,16 @@ use std::sync::atomic::{AtomicUsize, Ordering, fence};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::watch_group::Member;
+
 /// The waiters for one offset of a partition, such as its high watermark.
 #[derive(Debug, Default)]
 pub struct OffsetWatch {
     waiters: Mutex<Waiters>,
     /// The number of waiters and callbacks together, readable without the lock.
     count: AtomicUsize,
+    /// Set for a high watermark, for which a fetch may also wait in a [group](super::watch_group).
+    pub(super) member: Option<Member>,
 }
 
 type Callback = Box<dyn FnOnce() + Send>;
@@ -60,6 +64,13 @@ enum Turn {
 }
 
 impl OffsetWatch {
+    pub(super) fn in_group(member: Member) -> Self {
+        Self {
+            member: Some(member),
+            ..Self::default()
+        }
+    }
+
     /// Registers a waiter that `notify` wakes once the watched offset reaches `wake_at_offset`, or
     /// on [`wake_all`](Self::wake_all). One `Notify` may be registered with many partitions.
     ///
@@ -137,10 +148,11 @@ impl OffsetWatch {
     }
 
     pub fn waiting(&self) -> usize {
-        match self.count.load(Ordering::Relaxed) {
+        let own = match self.count.load(Ordering::Relaxed) {
             0 => 0,
             _ => self.waiters.lock().list.len(),
-        }
+        };
+        own + self.member.as_ref().map_or(0, Member::waiting)
     }
 
     /// Publishes the number of waiters and callbacks, for the check that takes no lock.
@@ -153,6 +165,9 @@ impl OffsetWatch {
     /// and removes all one-time callbacks.
     fn wake_up_to(&self, offset: i64, mut turns: usize) {
         fence(Ordering::SeqCst);
+        if let Some(member) = &self.member {
+            member.wake();
+        }
         if self.count.load(Ordering::SeqCst) == 0 {
             return;
         }

@@ -139,15 +139,12 @@ impl Partition {
 
     /// A result without records that carries the log's current offsets.
     pub(super) fn nothing_read(&self) -> PartitionRead {
-        let log = self.log();
-        let (log_start_offset, high_watermark) = (log.log_start_offset(), log.high_watermark());
+        let offsets = self.reported_offsets();
         PartitionRead {
             records: None,
-            log_start_offset,
-            high_watermark,
-            // The high watermark may have moved since it was read, and the last stable offset with
-            // it.
-            last_stable_offset: log.last_stable_offset().min(high_watermark),
+            log_start_offset: offsets.log_start_offset,
+            high_watermark: offsets.high_watermark,
+            last_stable_offset: offsets.last_stable_offset,
             aborted_transactions: None,
             diverging_epoch: None,
             preferred_read_replica: None,
@@ -184,11 +181,15 @@ impl Partition {
             result.is_cold = result.records.is_none();
         }
         if request.isolation == ReadIsolation::LastStable && !result.is_cold {
-            let to = result
-                .records
-                .as_ref()
-                .map_or(request.fetch_offset, end_offset);
-            result.aborted_transactions = Some(log.aborted_transactions(request.fetch_offset, to)?);
+            let (from, to) = (
+                request.fetch_offset,
+                result.next_offset(request.fetch_offset),
+            );
+            result.aborted_transactions = Some(if from < to {
+                log.aborted_transactions(from, to)?
+            } else {
+                Vec::new()
+            });
         }
         Ok(result)
     }

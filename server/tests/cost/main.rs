@@ -5,6 +5,7 @@
 
 mod allocations;
 mod bare_server;
+#[path = "../support/brokers.rs"]
 mod brokers;
 #[path = "../support/client.rs"]
 mod client;
@@ -28,6 +29,9 @@ const REQUESTS: usize = 32;
 const IDLE_PARTITIONS: i32 = 500;
 /// One look at each idle partition for each fetch would take ten times the bytes and CPU.
 const IDLE_GROWTH: f64 = 1.5;
+/// What each idle partition adds to a parked fetch without a session: allocations, and allocated bytes. The fetch makes
+/// three passes, and one read in each would take more than the whole budget.
+const IDLE_FETCH: [f64; 2] = [0.1, 600.0];
 
 #[derive(Debug)]
 struct Cost {
@@ -182,6 +186,27 @@ fn check_idle_partitions(address: &str) {
     });
 }
 
+/// A fetch without a session does little for a partition in which it is at the end.
+fn check_idle_fetch(address: &str) {
+    let [of_one, of_all] = [2, IDLE_PARTITIONS].map(|end| {
+        let mut fetch = wire::idle_fetch(address, "idle", 1..end);
+        let rounds = [(); ROUNDS].map(|()| round(&mut fetch));
+        [0, 1].map(|figure| {
+            rounds
+                .iter()
+                .map(|round| round[figure])
+                .fold(f64::MAX, f64::min)
+        })
+    });
+    let each =
+        [0, 1].map(|figure| (of_all[figure] - of_one[figure]) / f64::from(IDLE_PARTITIONS - 2));
+    eprintln!("allocations and bytes for an idle partition of a fetch: {each:.2?}");
+    assert!(
+        each[0] <= IDLE_FETCH[0] && each[1] <= IDLE_FETCH[1],
+        "an idle partition of a fetch takes more than {IDLE_FETCH:?}"
+    );
+}
+
 #[test]
 fn requests_stay_within_their_budgets() {
     allocations::leave_out_this_thread();
@@ -213,5 +238,6 @@ fn requests_stay_within_their_budgets() {
             &REPLICATED_PRODUCE,
         );
         check_idle_partitions(address);
+        check_idle_fetch(address);
     });
 }

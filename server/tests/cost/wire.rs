@@ -177,3 +177,24 @@ pub(crate) fn fetch(address: &str, topic: &'static str, bytes: usize) -> Exchang
         records.is_some_and(|records| records.len() >= bytes)
     })
 }
+
+/// A fetch as librdkafka sends it, without a session, for empty `partitions`. It is parked, and answered at its deadline.
+pub(crate) fn idle_fetch(address: &str, topic: &'static str, partitions: Range<i32>) -> Exchange {
+    let partitions = partitions.map(|index| {
+        FetchPartition::default()
+            .with_partition(index)
+            .with_partition_max_bytes(1 << 20)
+    });
+    let topic = FetchTopic::default()
+        .with_topic(name(topic))
+        .with_partitions(partitions.collect());
+    let request = FetchRequest::default()
+        .with_isolation_level(1)
+        .with_min_bytes(1)
+        .with_max_wait_ms(1)
+        .with_topics(vec![topic]);
+    until_good(address, 12, &request, |reply| {
+        let mut partitions = reply.responses[0].partitions.iter();
+        partitions.all(|partition| partition.error_code == 0)
+    })
+}

@@ -18,6 +18,7 @@
 //! [`NotLeader`](super::error::PartitionError::NotLeader) however late it checks.
 
 mod append;
+mod at_end;
 mod checks;
 mod condition;
 mod flush;
@@ -35,6 +36,8 @@ mod standing;
 pub(super) mod view;
 
 pub use append::Appended;
+#[doc(hidden)]
+pub use at_end::ReportedOffsets;
 pub use follow::{FollowError, FollowerAppend};
 pub use idle::IdleWatch;
 pub use idle_follower::FetchClock;

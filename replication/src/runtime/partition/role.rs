@@ -9,6 +9,7 @@ use highwater_host::aside;
 use highwater_storage::{BrokerId, LeaderEpoch, Log, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
+use super::at_end::LeadingEpoch;
 use super::idle_follower::IdleFollower;
 use super::standing::Evidence;
 use super::view::{PartitionView, RoleView, role_view};
@@ -38,6 +39,7 @@ pub struct Partition {
     pub(super) log: Arc<Log>,
     pub(super) role: Mutex<Role>,
     pub(super) view: ArcSwap<PartitionView>,
+    pub(super) leading_epoch: LeadingEpoch,
     pub(super) high_watermark_watch: Arc<OffsetWatch>,
     pub(super) log_end_watch: Arc<OffsetWatch>,
     pub(super) low_watermark_watch: Arc<OffsetWatch>,
@@ -132,6 +134,7 @@ impl Partition {
             topic_partition,
             topic_id,
             traffic: context.traffic.of(topic_id),
+            high_watermark_watch: Arc::new(OffsetWatch::in_group(context.watch_groups.join())),
             may_end_in_hole: AtomicBool::new(log.first_hole().is_some()),
             context,
             log,
@@ -140,7 +143,7 @@ impl Partition {
                 leadership,
             }),
             view: ArcSwap::from_pointee(view),
-            high_watermark_watch: Arc::default(),
+            leading_epoch: LeadingEpoch::default(),
             log_end_watch: Arc::default(),
             low_watermark_watch: Arc::default(),
             flush_watch,
@@ -469,7 +472,11 @@ impl Partition {
             role: view,
         };
         self.count_isr_change(&self.view.load(), &next);
+        let leading_epoch = next.is_leader().then_some(next.leader_epoch);
+        // Cleared meanwhile, so that it never admits a reader whom the view would refuse.
+        self.leading_epoch.set(None);
         self.view.store(Arc::new(next));
+        self.leading_epoch.set(leading_epoch);
         self.update_backlog(0);
     }
 

@@ -12,6 +12,7 @@ use crate::state::commit::Acks;
 use crate::state::fencing::EpochFence;
 use crate::state::isr::IsrProposal;
 
+mod at_end;
 mod deleting;
 mod flushing;
 mod following;

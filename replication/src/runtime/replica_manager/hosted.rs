@@ -25,6 +25,42 @@ pub(super) struct HostedTopic {
     pub(super) replicas: Vec<Replica>,
 }
 
+/// The replicas of this broker at one moment, for a request that names many. Its look-ups borrow
+/// the partitions, and find a topic once for all of them.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct HostedReplicas(pub(super) Arc<Hosted>);
+
+impl HostedReplicas {
+    pub fn of_topic(&self, name: &str) -> TopicReplicas<'_> {
+        TopicReplicas::of(self.0.by_name.get(name))
+    }
+
+    pub fn of_topic_id(&self, id: TopicId) -> TopicReplicas<'_> {
+        TopicReplicas::of(self.0.by_id.get(&id))
+    }
+}
+
+/// This broker's replicas of one topic; none if the topic is unknown.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, Default)]
+pub struct TopicReplicas<'a>(&'a [Replica]);
+
+impl<'a> TopicReplicas<'a> {
+    fn of(topic: Option<&'a Arc<HostedTopic>>) -> Self {
+        Self(topic.map_or(&[], |topic| &topic.replicas))
+    }
+
+    /// The replica of `partition`, unless it is elsewhere or offline.
+    #[inline]
+    pub fn usable(self, partition: i32) -> Option<&'a Arc<Partition>> {
+        match self.0.get(usize::try_from(partition).ok()?)? {
+            Replica::Online(partition) if partition.log().failure().is_none() => Some(partition),
+            _ => None,
+        }
+    }
+}
+
 /// What this broker has of one partition.
 #[derive(Debug, Clone)]
 pub(super) enum Replica {

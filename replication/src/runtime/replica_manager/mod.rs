@@ -40,6 +40,8 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use highwater_host::clock;
 use highwater_storage::{BrokerId, LogManager, TopicId};
+#[doc(hidden)]
+pub use hosted::{HostedReplicas, TopicReplicas};
 use parking_lot::{Mutex, MutexGuard};
 pub use peers::Peers;
 use tokio::sync::{Notify, watch};
@@ -323,6 +325,11 @@ impl ReplicaManager {
             .get(&id)
             .ok_or(PartitionError::NotHosted)?
             .replica(partition)
+    }
+
+    #[doc(hidden)]
+    pub fn hosted_replicas(&self) -> HostedReplicas {
+        HostedReplicas(self.hosted.load_full())
     }
 
     /// The state of this broker's replica of `partition`, also if it is offline. `None` if it has none.

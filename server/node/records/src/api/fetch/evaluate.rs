@@ -14,6 +14,7 @@ use highwater_storage::{BrokerEpoch, BrokerId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
+use super::at_end::{AtEnd, partitions_of, replicas_of};
 use super::authorization::Denials;
 use crate::api::current_leader::means_another_leader;
 use crate::api::partitions::{self, leader_epoch};
@@ -77,6 +78,7 @@ pub(super) struct Limits {
 #[derive(Debug)]
 pub(super) struct Entry {
     pub key: PartitionKey,
+    pub fetch_offset: i64,
     /// The partition, if this broker hosts it and the reader may see it.
     pub partition: Option<Arc<Partition>>,
     pub outcome: Result<PartitionRead, ReadFailure>,
@@ -99,6 +101,8 @@ pub(super) struct ReadFailure {
 #[derive(Debug, Default)]
 pub(super) struct Evaluation {
     pub entries: Vec<Entry>,
+    /// The targets that did not have to be read. They have no entries.
+    pub at_end: AtEnd,
     /// The bytes of records in all entries.
     bytes: usize,
     /// The bytes of readable records that did not fit. They are counted only until `min_bytes` is reached.
@@ -168,7 +172,18 @@ impl Evaluation {
     }
 
     /// Adds the entries to their partitions' traffic metrics, as sent to a follower or else to a consumer.
-    pub(super) fn count_as_sent(&self, to_follower: bool) {
+    pub(super) fn count_as_sent(&self, part: &RecordsPart, to_follower: bool) {
+        if !self.at_end.is_empty() {
+            let hosted = part.replicas.hosted_replicas();
+            for stretch in self.at_end.stretches() {
+                let replicas = replicas_of(&hosted, stretch.topic);
+                let mut partitions = stretch.partitions.iter();
+                // The partitions of a topic share their counters.
+                if let Some(partition) = partitions.find_map(|each| replicas.usable(each.index)) {
+                    (partition.traffic().fetches).add(stretch.partitions.len() as u64);
+                }
+            }
+        }
         for entry in &self.entries {
             let Some(partition) = &entry.partition else {
                 continue;
@@ -261,7 +276,7 @@ impl Entry {
 
 /// Reads all `targets` in order, within the byte limits. Once the limit is reached, the remaining targets report only
 /// their offsets and errors. Unless `pass` may wait for the disk, records that are not in the page cache are left out,
-/// and the evaluation is marked as cold.
+/// and the evaluation is marked as cold. With `may_skip_at_end`, targets without committed records to read get no entry.
 pub(super) fn evaluate(
     part: &RecordsPart,
     reader: &Reader,
@@ -269,10 +284,25 @@ pub(super) fn evaluate(
     targets: &[FetchTarget],
     denials: &Denials,
     pass: Pass,
+    may_skip_at_end: bool,
 ) -> Evaluation {
     let mut evaluation = Evaluation::default();
-    evaluation.entries.reserve_exact(targets.len());
+    let hosted = may_skip_at_end.then(|| part.replicas.hosted_replicas());
+    let usable = (hosted.as_ref()).map(|hosted| partitions_of(hosted, targets));
+    let usable = usable.as_deref().unwrap_or_default();
+    if !may_skip_at_end {
+        evaluation.entries.reserve_exact(targets.len());
+    }
     for (position, target) in targets.iter().enumerate() {
+        let (entries_before, targets_left) = (evaluation.entries.len(), targets.len() - position);
+        let usable = usable.get(position).copied().flatten();
+        if let Some(partition) = usable
+            && denials.get(position).is_none()
+            && (evaluation.at_end).try_add(target, partition, entries_before, targets_left)
+        {
+            evaluation.any_known = true;
+            continue;
+        }
         let own_limit = (usize::try_from(target.max_bytes).unwrap_or(0)).min(limits.max_bytes);
         let max_bytes = own_limit.min(limits.max_bytes.saturating_sub(evaluation.bytes));
         let request = PartitionReadRequest {
@@ -291,7 +321,7 @@ pub(super) fn evaluate(
                 error,
                 ends_wait: false,
             }),
-            None => find(part, target),
+            None => usable.cloned().map_or_else(|| find(part, target), Ok),
         };
         // Taken before the read, so that records which arrive meanwhile do not look as if they had not fitted.
         let end_offset = (found.as_ref().ok())
@@ -313,6 +343,7 @@ pub(super) fn evaluate(
                 .is_some_and(|(read, end)| read.next_offset(target.fetch_offset) < end);
         evaluation.add(Entry {
             key: target.key.clone(),
+            fetch_offset: target.fetch_offset,
             partition,
             outcome,
             removals,

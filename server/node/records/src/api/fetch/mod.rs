@@ -4,7 +4,8 @@
 //! `min_bytes` to read, whether or not the byte limits let all of that into the response, if a hosted partition has an
 //! error, or if the client does not want to wait. Otherwise it is parked on the offset watches of its partitions, and
 //! evaluated again whenever one of them moves. Nothing polls. Of a session's partitions, only those that may have
-//! changed are evaluated at all.
+//! changed are evaluated at all. Of many partitions without a session, those in which a consumer is
+//! [at the end](at_end) are checked, but not read.
 //!
 //! # Invariants
 //! - A consumer reads below the high watermark, or below the last stable offset for `read_committed`. Only a follower
@@ -17,6 +18,7 @@
 //! from offset 50, and are parked. A producer appends the offsets 50 to 52, which wakes only the follower. Its next
 //! fetch, from 53, raises the high watermark to 53. That wakes the consumer, whose second evaluation returns the batch.
 
+mod at_end;
 mod authorization;
 mod evaluate;
 mod high_watermarks;
@@ -25,6 +27,7 @@ mod notes;
 mod quota;
 mod response;
 mod splice;
+mod watches;
 mod without_session;
 
 use std::pin::pin;
@@ -131,7 +134,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         return Reply::Ready(fetch.answer(context, evaluation));
     }
     if fetch.reader.follower.is_none() && fetch.is_observed {
-        fetch.move_cursors(context.targets(), &evaluation, Stage::Parked, now_ms);
+        fetch.move_cursors(&evaluation, Stage::Parked, now_ms);
     }
     if park {
         fetch.shorten_first_wait();
@@ -250,6 +253,7 @@ impl Fetch {
             context.targets(),
             &self.denials,
             pass,
+            self.may_skip_at_end(context),
         );
         if self.has_idle {
             evaluation.count_idle();
@@ -310,41 +314,10 @@ impl Fetch {
         }
     }
 
-    /// Has `notify` woken when any of the hosted `targets` gets new records for this reader: when the log end moves for
-    /// a follower, and the high watermark for a consumer. Dropping the result cancels that.
-    fn register(
-        &self,
-        targets: &[FetchTarget],
-        notify: &Arc<Notify>,
-    ) -> Vec<highwater_replication::runtime::offset_watch::Registration> {
-        let partitions = targets
-            .iter()
-            .filter_map(|target| evaluate::find(&self.part, target).ok());
-        partitions
-            .map(|partition| {
-                // `read_committed` also waits on the high watermark: the last stable offset moves only when that passes
-                // a marker.
-                let (watch, end) = match self.reader.isolation {
-                    ReadIsolation::LogEnd => {
-                        (partition.log_end_watch(), partition.log().log_end_offset())
-                    }
-                    ReadIsolation::HighWatermark | ReadIsolation::LastStable => (
-                        partition.high_watermark_watch(),
-                        partition.log().high_watermark(),
-                    ),
-                };
-                match self.reader.follower {
-                    Some(_) => watch.register_in_turn(end + 1, Arc::clone(notify)),
-                    None => watch.register(end + 1, Arc::clone(notify)),
-                }
-            })
-            .collect()
-    }
-
     /// Encodes the response, subject to the client's fetch quota. A client that is over its quota gets an empty
     /// response with a throttle time instead of the records.
     fn answer(&self, context: FetchContext, mut evaluation: Evaluation) -> ResponseBody {
-        let pause_ms = self.refuse_if_cut_off(context.targets(), &mut evaluation);
+        let pause_ms = self.refuse_if_cut_off(&mut evaluation);
         let Some(allowance) = &self.ctx.allowance else {
             return self.send(context, evaluation, pause_ms);
         };
@@ -377,7 +350,7 @@ impl Fetch {
         evaluation.start_read_ahead();
         let results = evaluation.results();
         let from_follower = self.reader.follower.is_some();
-        evaluation.count_as_sent(from_follower);
+        evaluation.count_as_sent(&self.part, from_follower);
         self.note_high_watermarks(&evaluation);
         if from_follower {
             let answered_ms = self.part.replicas.context().now_ms();
@@ -389,8 +362,8 @@ impl Fetch {
         }
         let now_ms = clock::now_ms();
         if !from_follower && self.is_observed {
-            self.move_cursors(context.targets(), &evaluation, Stage::Answered, now_ms);
-            self.take_notes(context.targets(), &evaluation);
+            self.move_cursors(&evaluation, Stage::Answered, now_ms);
+            self.take_notes(&evaluation);
         }
         let session = match &context {
             FetchContext::Incremental { session, .. } => Some(Arc::clone(session)),
@@ -406,7 +379,15 @@ impl Fetch {
         if let Some(session) = session {
             self.leave_session(&mut session.lock(), &evaluation, &answer.send);
         }
-        response::encode(&self.part, &self.ctx, evaluation, &answer, throttle_ms)
+        let isolation = self.reader.isolation;
+        response::encode(
+            &self.part,
+            &self.ctx,
+            isolation,
+            evaluation,
+            &answer,
+            throttle_ms,
+        )
     }
 }
 
@@ -459,7 +440,8 @@ fn session_request(request: FetchRequest, version: i16) -> SessionRequest {
             TopicRef::Name(name.into())
         }
     };
-    let mut targets = Vec::new();
+    let named = request.topics.iter().map(|topic| topic.partitions.len());
+    let mut targets = Vec::with_capacity(named.sum());
     for topic in request.topics {
         let reference = reference(&topic.topic, topic.topic_id);
         let topic_name = match &reference {

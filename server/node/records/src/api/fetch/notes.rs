@@ -4,20 +4,14 @@ use highwater_replication::runtime::read::ReadIsolation;
 use kafka_protocol::ResponseError;
 
 use super::Fetch;
+use super::at_end::{PartitionAtEnd, replicas_of};
 use super::evaluate::Evaluation;
-use crate::fetch_session::FetchTarget;
 use crate::readers::cursor::{Asked, Stage, Step};
 use crate::readers::{Connection, Met};
 
 impl Fetch {
     /// Takes no lock and allocates nothing, except for a partition that is new to the connection.
-    pub(super) fn move_cursors(
-        &self,
-        targets: &[FetchTarget],
-        evaluation: &Evaluation,
-        stage: Stage,
-        now_ms: i64,
-    ) {
+    pub(super) fn move_cursors(&self, evaluation: &Evaluation, stage: Stage, now_ms: i64) {
         let Some(connection) = Connection::of(&self.ctx) else {
             return;
         };
@@ -29,44 +23,67 @@ impl Fetch {
             has_idle: self.has_idle,
         };
         connection.fetching.on_fetch(asked, stage, now_ms);
-        for (target, entry) in targets.iter().zip(&evaluation.entries) {
+        let end_of = |last_stable_offset, high_watermark| {
+            if reads_committed {
+                last_stable_offset
+            } else {
+                high_watermark
+            }
+        };
+        for entry in &evaluation.entries {
             if let (Some(partition), Ok(read)) = (&entry.partition, &entry.outcome)
                 && read.preferred_read_replica.is_none()
                 && let Some(cursor) = self.part.readers.cursor(connection, partition)
             {
                 let step = Step {
-                    offset: target.fetch_offset,
+                    offset: entry.fetch_offset,
                     is_served: stage == Stage::Answered && read.records_bytes() > 0,
                     log_start: read.log_start_offset,
-                    log_end: if reads_committed {
-                        read.last_stable_offset
-                    } else {
-                        read.high_watermark
-                    },
+                    log_end: end_of(read.last_stable_offset, read.high_watermark),
                 };
                 cursor.on_fetch(step, now_ms);
             }
         }
+        if evaluation.at_end.is_empty() {
+            return;
+        }
+        let hosted = self.part.replicas.hosted_replicas();
+        for stretch in evaluation.at_end.stretches() {
+            let replicas = replicas_of(&hosted, stretch.topic);
+            for PartitionAtEnd { index, offsets } in stretch.partitions {
+                if let Some(partition) = replicas.usable(*index)
+                    && let Some(cursor) = self.part.readers.cursor(connection, partition)
+                {
+                    let step = Step {
+                        offset: offsets.high_watermark,
+                        is_served: false,
+                        log_start: offsets.log_start_offset,
+                        log_end: end_of(offsets.last_stable_offset, offsets.high_watermark),
+                    };
+                    cursor.on_fetch(step, now_ms);
+                }
+            }
+        }
     }
 
-    pub(super) fn take_notes(&self, targets: &[FetchTarget], evaluation: &Evaluation) {
+    pub(super) fn take_notes(&self, evaluation: &Evaluation) {
         let Some(connection) = Connection::of(&self.ctx) else {
             return;
         };
         let is_first = connection.on_fetched(evaluation.bytes() > 0);
         let reads_committed = self.reader.isolation == ReadIsolation::LastStable;
-        for (target, entry) in targets.iter().zip(&evaluation.entries) {
+        for entry in &evaluation.entries {
             let Some(partition) = &entry.partition else {
                 continue;
             };
             let (offset, met) = match &entry.outcome {
                 Ok(read) if is_first && read.records_bytes() > 0 => {
-                    (target.fetch_offset, Met::FirstRecords)
+                    (entry.fetch_offset, Met::FirstRecords)
                 }
                 Ok(read)
                     if reads_committed
                         && (read.last_stable_offset..read.high_watermark)
-                            .contains(&target.fetch_offset) =>
+                            .contains(&entry.fetch_offset) =>
                 {
                     (read.last_stable_offset, Met::OpenTransaction)
                 }
@@ -77,7 +94,7 @@ impl Fetch {
                 {
                     let log = partition.log();
                     let (log_start, log_end) = (log.log_start_offset(), log.high_watermark());
-                    (target.fetch_offset, Met::OutOfRange { log_start, log_end })
+                    (entry.fetch_offset, Met::OutOfRange { log_start, log_end })
                 }
                 _ => continue,
             };

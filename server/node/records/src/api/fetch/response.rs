@@ -4,7 +4,7 @@ use bytes::Bytes;
 use highwater_diagnosis::About;
 use highwater_host::random;
 use highwater_network::RequestContext;
-use highwater_replication::runtime::read::PartitionRead;
+use highwater_replication::runtime::read::{PartitionRead, ReadIsolation};
 use highwater_replication::state::removals::REMOVALS_TAG;
 use highwater_wire::ResponseBody;
 use kafka_protocol::ResponseError;
@@ -16,15 +16,13 @@ use kafka_protocol::messages::{FetchResponse, ProducerId, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
 use super::evaluate::{Entry, Evaluation};
-use super::splice::{FLEXIBLE_FROM, encode_spliced};
+use super::splice::{FLEXIBLE_FROM, Inserted, LOG_START_OFFSET_FROM, encode_spliced};
 use crate::api::current_leader::{CurrentLeaders, means_another_leader};
 use crate::api::partitions::about_id;
 use crate::fetch_session::TopicRef;
 use crate::fetch_session::context::SessionAnswer;
 use crate::part::RecordsPart;
 
-/// The first version with log start offsets.
-const LOG_START_OFFSET_FROM: i16 = 5;
 /// The first version with sessions.
 const SESSIONS_FROM: i16 = 7;
 
@@ -33,10 +31,12 @@ const CURRENT_LEADER_FROM: i16 = 16;
 /// The first version whose clients know KAFKA_STORAGE_ERROR; earlier ones look for the leader again.
 const STORAGE_ERROR_FROM: i16 = 6;
 
-/// Encodes the response with those entries of `evaluation` that the session's `answer` says to send.
+/// Encodes the response with those entries of `evaluation` that the session's `answer` says to send, and with its
+/// partitions that are at their ends.
 pub(super) fn encode(
     part: &RecordsPart,
     ctx: &RequestContext,
+    isolation: ReadIsolation,
     evaluation: Evaluation,
     answer: &SessionAnswer,
     throttle_ms: i32,
@@ -50,20 +50,32 @@ pub(super) fn encode(
     if ctx.api_version >= SESSIONS_FROM {
         response.session_id = answer.session_id;
     }
-    let sent = evaluation
-        .entries
-        .into_iter()
-        .zip(&answer.send)
-        .filter(|(_, send)| **send);
-    for (entry, _) in sent {
-        let topic = topic_of(&mut response.responses, &entry.key.topic);
-        topic.partitions.push(partition_data(part, ctx, entry));
+    let (mut stretches, mut inserted) = (evaluation.at_end.stretches().peekable(), Vec::new());
+    let mut entries = evaluation.entries.into_iter().zip(&answer.send);
+    for position in 0.. {
+        while let Some(stretch) = stretches.next_if(|next| next.entries_before == position) {
+            let before = (topic_of(&mut response.responses, stretch.topic).partitions).len();
+            inserted.push(Inserted {
+                topic: response.responses.len() - 1,
+                before,
+                partitions: stretch.partitions,
+                lists_aborted: isolation == ReadIsolation::LastStable,
+            });
+        }
+        match entries.next() {
+            Some((entry, true)) => {
+                let topic = topic_of(&mut response.responses, &entry.key.topic);
+                topic.partitions.push(partition_data(part, ctx, entry));
+            }
+            Some((_, false)) => {}
+            None => break,
+        }
     }
     if ctx.api_version >= CURRENT_LEADER_FROM {
         name_leaders(part, ctx, &mut response);
     }
     let mut writer = ctx.response_writer::<FetchResponse>();
-    if let Err(error) = encode_spliced(response, ctx.api_version, &mut writer) {
+    if let Err(error) = encode_spliced(response, &inserted, ctx.api_version, &mut writer) {
         tracing::error!(%error, api_version = ctx.api_version, "fetch response cannot be encoded");
         return ResponseBody::unencodable();
     }

@@ -1,28 +1,46 @@
 //! The fetch response on the wire, with the record bytes spliced in instead of copied.
 //!
-//! kafka-protocol encodes everything but the records; they go to the socket as the slices of the
-//! log's map that the read returned. The result is byte for byte what kafka-protocol alone would
-//! write (the tests say so).
+//! kafka-protocol encodes everything but the records, which go to the socket as the slices of the
+//! log's map that the read returned, and the partitions that have only offsets to report. The result
+//! is byte for byte what kafka-protocol alone would write (the tests say so).
 
 use anyhow::Result;
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
 use highwater_wire::primitives::{Prefix, write_length};
 use highwater_wire::reply::ResponseWriter;
 use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use kafka_protocol::protocol::Encodable;
 
+use super::RACK_ID_FROM;
+use super::at_end::PartitionAtEnd;
+
+/// The first version with log start offsets.
+pub(super) const LOG_START_OFFSET_FROM: i16 = 5;
 /// First version with flexible encoding.
 pub(super) const FLEXIBLE_FROM: i16 = 12;
 /// Enough for the fields of a topic or a partition, so that encoding them allocates once.
 const USUAL_FRAME_BYTES: usize = 96;
 
-/// Encodes `response` into `writer`, which gets the records by reference, so that they are not copied.
+/// Partitions without records or errors, and their place in a response that lacks them.
+pub(super) struct Inserted<'a> {
+    /// The position of their topic in the response.
+    pub topic: usize,
+    /// The position in that topic of the partition that follows them.
+    pub before: usize,
+    pub partitions: &'a [PartitionAtEnd],
+    /// Whether their aborted transactions are an empty list, and not null.
+    pub lists_aborted: bool,
+}
+
+/// Encodes `response` into `writer`, which gets the records by reference, so that they are not copied. `inserted` must
+/// be in the order of the response.
 ///
 /// # Errors
 /// When a field is set that the version does not have, or the message would be too large.
 pub(super) fn encode_spliced(
     mut response: FetchResponse,
+    mut inserted: &[Inserted<'_>],
     version: i16,
     writer: &mut ResponseWriter,
 ) -> Result<()> {
@@ -35,8 +53,10 @@ pub(super) fn encode_spliced(
     let array_position = fixed_prefix_bytes(version);
     splicer.put(&frame[..array_position]);
     splicer.count(topics.len())?;
-    for topic in topics {
-        splicer.topic(topic)?;
+    for (position, topic) in topics.into_iter().enumerate() {
+        let own;
+        (own, inserted) = inserted.split_at(inserted.partition_point(|at| at.topic == position));
+        splicer.topic(topic, own)?;
     }
     splicer.put(&frame[array_position + array_bytes..]);
     Ok(())
@@ -65,8 +85,12 @@ impl Splicer<'_> {
         self.writer.buffer().extend_from_slice(bytes);
     }
 
-    /// Writes `topic` with its partitions.
-    fn topic(&mut self, mut topic: FetchableTopicResponse) -> Result<()> {
+    /// Writes `topic` with its partitions, and those that are `inserted` between them.
+    fn topic(
+        &mut self,
+        mut topic: FetchableTopicResponse,
+        inserted: &[Inserted<'_>],
+    ) -> Result<()> {
         let partitions = std::mem::take(&mut topic.partitions);
         let mut frame = Vec::with_capacity(USUAL_FRAME_BYTES);
         topic.encode(&mut frame, self.version)?;
@@ -78,10 +102,16 @@ impl Splicer<'_> {
         };
         let array_position = frame.len() - array - tail;
         self.put(&frame[..array_position]);
-        self.count(partitions.len())?;
-        for partition in partitions {
+        let more: usize = inserted.iter().map(|each| each.partitions.len()).sum();
+        self.count(partitions.len() + more)?;
+        let mut inserted = inserted.iter().peekable();
+        for (position, partition) in partitions.into_iter().enumerate() {
+            while let Some(next) = inserted.next_if(|next| next.before == position) {
+                self.offsets_only(next);
+            }
             self.partition(partition)?;
         }
+        inserted.for_each(|rest| self.offsets_only(rest));
         self.put(&frame[array_position + array..]);
         Ok(())
     }
@@ -106,6 +136,36 @@ impl Splicer<'_> {
         self.writer.splice(records);
         self.put(&frame[length_position + length..]);
         Ok(())
+    }
+
+    /// Writes partitions that have no error, no records and no tagged fields.
+    fn offsets_only(&mut self, inserted: &Inserted<'_>) {
+        const MAX_BYTES_EACH: usize = 42;
+        let (version, is_flexible) = (self.version, self.flexible());
+        let (buffer, prefix) = (self.writer.buffer(), Prefix::of_array(is_flexible));
+        buffer.reserve(inserted.partitions.len() * MAX_BYTES_EACH);
+        for PartitionAtEnd { index, offsets } in inserted.partitions {
+            buffer.put_i32(*index);
+            buffer.put_i16(0);
+            buffer.put_i64(offsets.high_watermark);
+            buffer.put_i64(offsets.last_stable_offset);
+            if version >= LOG_START_OFFSET_FROM {
+                buffer.put_i64(offsets.log_start_offset);
+            }
+            if inserted.lists_aborted {
+                write_length(0, prefix, buffer);
+            } else {
+                buffer.put_slice(prefix.null());
+            }
+            if version >= RACK_ID_FROM {
+                // No preferred read replica.
+                buffer.put_i32(-1);
+            }
+            write_length(0, prefix, buffer);
+            if is_flexible {
+                buffer.put_u8(0);
+            }
+        }
     }
 
     /// Writes the length of an array or of the records.
@@ -139,6 +199,7 @@ fn partition_tagged_bytes(partition: &PartitionData, version: i16) -> Result<usi
 
 #[cfg(test)]
 mod tests {
+    use highwater_replication::runtime::partition::ReportedOffsets;
     use kafka_protocol::messages::fetch_response::{
         AbortedTransaction, EpochEndOffset, NodeEndpoint,
     };
@@ -218,7 +279,44 @@ mod tests {
             let mut expected = Vec::new();
             response.encode(&mut expected, version).unwrap();
             let mut writer = ResponseWriter::new(1, 0, 64);
-            encode_spliced(response, version, &mut writer).unwrap();
+            encode_spliced(response, &[], version, &mut writer).unwrap();
+            assert_eq!(writer.finish().to_vec()[8..], expected, "version {version}");
+        }
+    }
+
+    #[test]
+    fn inserted_partitions_have_the_places_and_the_bytes_of_ordinary_ones() {
+        let partitions = [20, 21].map(|index| PartitionAtEnd {
+            index,
+            offsets: ReportedOffsets {
+                log_start_offset: 1,
+                last_stable_offset: 2,
+                high_watermark: i64::from(index) << 32,
+            },
+        });
+        for (version, lists_aborted) in (4..=18).flat_map(|v| [(v, false), (v, true)]) {
+            let places = [(0, 0), (0, 2), (0, 3), (1, 0), (2, 1)];
+            let inserted = places.map(|(topic, before)| Inserted {
+                topic,
+                before,
+                partitions: &partitions,
+                lists_aborted,
+            });
+            let ordinary = partitions.map(|PartitionAtEnd { index, offsets }| {
+                PartitionData::default()
+                    .with_partition_index(index)
+                    .with_high_watermark(offsets.high_watermark)
+                    .with_last_stable_offset(offsets.last_stable_offset)
+                    .with_log_start_offset(offsets.log_start_offset)
+                    .with_aborted_transactions(lists_aborted.then(Vec::new))
+            });
+            let (mut whole, mut expected) = (response(version), Vec::new());
+            for (topic, before) in places.into_iter().rev() {
+                (whole.responses[topic].partitions).splice(before..before, ordinary.clone());
+            }
+            whole.encode(&mut expected, version).unwrap();
+            let mut writer = ResponseWriter::new(1, 0, 64);
+            encode_spliced(response(version), &inserted, version, &mut writer).unwrap();
             assert_eq!(writer.finish().to_vec()[8..], expected, "version {version}");
         }
     }
@@ -232,7 +330,7 @@ mod tests {
             ]),
         ]);
         let mut writer = ResponseWriter::new(1, 0, 64);
-        encode_spliced(response, 12, &mut writer).unwrap();
+        encode_spliced(response, &[], 12, &mut writer).unwrap();
         assert!(
             writer
                 .finish()

@@ -11,7 +11,6 @@ use tokio::time::Instant;
 
 use super::Fetch;
 use super::evaluate::{Evaluation, ReadFailure};
-use crate::fetch_session::FetchTarget;
 use crate::stranded;
 
 impl Fetch {
@@ -34,11 +33,7 @@ impl Fetch {
     /// response without an error, and this may be the last broker that runs.
     ///
     /// Returns the throttle time with which the consumer [asks another broker](crate::stranded).
-    pub(super) fn refuse_if_cut_off(
-        &self,
-        targets: &[FetchTarget],
-        evaluation: &mut Evaluation,
-    ) -> i32 {
+    pub(super) fn refuse_if_cut_off(&self, evaluation: &mut Evaluation) -> i32 {
         let was_sent_away = &self.ctx.session.fetches().was_sent_away;
         if self.reader.follower.is_some()
             || self.reader.is_debugging
@@ -47,10 +42,10 @@ impl Fetch {
         {
             return 0;
         }
-        for (target, entry) in targets.iter().zip(&mut evaluation.entries) {
+        for entry in &mut evaluation.entries {
             if let (Some(partition), Ok(read)) = (&entry.partition, &entry.outcome)
                 && read.diverging_epoch.is_none()
-                && target.fetch_offset >= partition.upper_bound(self.reader.isolation)
+                && entry.fetch_offset >= partition.upper_bound(self.reader.isolation)
                 && let Err(error) = partition.check_not_cut_off()
             {
                 let name = partition.topic_partition();

@@ -1,8 +1,10 @@
 //! A cluster inside this process.
 
+#![allow(dead_code, reason = "not every test program needs a cluster")]
+
 use highwater_host::held_port::HeldPort;
 
-use crate::node::Node;
+use super::node::Node;
 
 /// Runs `work` with the address of broker 1 of so many. That one is also the only controller.
 pub(crate) fn with(count: i32, work: impl FnOnce(&str)) {

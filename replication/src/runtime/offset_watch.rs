@@ -29,7 +29,8 @@ pub struct OffsetWatch {
     pub(super) member: Option<Member>,
 }
 
-type Callback = Box<dyn FnOnce() + Send>;
+/// Returns the waiter that the change concerns, if one is asleep.
+type Callback = Box<dyn FnOnce() -> Option<Arc<Notify>> + Send>;
 
 #[derive(Default)]
 struct Waiters {
@@ -110,6 +111,9 @@ impl OffsetWatch {
 
     /// Has `callback` called once, at the next [`advance`](Self::advance) or
     /// [`wake_all`](Self::wake_all). It runs under the list's lock, so it must be brief.
+    ///
+    /// The waiter that it returns is woken in turn, so this registration must be dropped when that
+    /// waiter wakes or stops waiting.
     pub(super) fn on_next_change(self: &Arc<Self>, callback: Callback) -> Registration {
         self.add(|waiters, id| waiters.callbacks.push((id, callback)))
     }
@@ -173,8 +177,13 @@ impl OffsetWatch {
         }
         let mut waiters = self.waiters.lock();
         if !waiters.callbacks.is_empty() {
-            for (_, callback) in std::mem::take(&mut waiters.callbacks) {
-                callback();
+            for (id, callback) in std::mem::take(&mut waiters.callbacks) {
+                waiters.list.extend(callback().map(|notify| Waiter {
+                    id,
+                    wake_at_offset: i64::MIN,
+                    notify,
+                    turn: Turn::May,
+                }));
             }
             self.recount(&waiters);
         }
@@ -285,6 +294,24 @@ mod tests {
         assert!(woken(&second.0).await && !woken(&third.0).await);
         drop(second);
         assert!(woken(&third.0).await);
+    }
+
+    #[tokio::test]
+    async fn the_waiters_that_callbacks_return_take_turns_with_the_others() {
+        let watch = Arc::new(OffsetWatch::default());
+        let [first, second, third] = [(); 3].map(|()| Arc::new(Notify::new()));
+        let returning = |notify: Option<&Arc<Notify>>| {
+            let notify = notify.cloned();
+            watch.on_next_change(Box::new(|| notify))
+        };
+        let of_first = watch.register_in_turn(1, Arc::clone(&first));
+        let [_of_nobody, of_second, _of_third] = [None, Some(&second), Some(&third)].map(returning);
+        watch.advance_in_turn(1);
+        assert!(woken(&first).await && !woken(&second).await && !woken(&third).await);
+        drop(of_first);
+        assert!(woken(&second).await && !woken(&third).await);
+        drop(of_second);
+        assert!(woken(&third).await);
     }
 
     #[tokio::test]

@@ -32,7 +32,7 @@ pub(crate) fn with(count: i32, work: impl FnOnce(&str)) {
             ),
             ("controller.listener.names", "CONTROLLER"),
             ("controller.quorum.voters", &format!("1@{controller}")),
-            ("broker.session.timeout.ms", "120000"),
+            ("broker.session.timeout.ms", "600000"),
             ("min.insync.replicas", &count.to_string()),
         ])
     };

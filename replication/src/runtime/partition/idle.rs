@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use highwater_storage::BrokerId;
+use tokio::sync::Notify;
 
 use super::idle_follower::{FetchClock, IdleFollower};
 use super::role::Partition;
@@ -68,12 +69,15 @@ impl Partition {
     /// fetch may have something to return again. For a `follower`, the session's clock meanwhile
     /// counts as its time of being caught up; `None` is a consumer. Check the partition again after
     /// this call.
+    ///
+    /// `on_change` returns the session's parked fetch, if there is one. Followers are woken in
+    /// turn, so that fetch must drop the watch when it wakes or ends.
     #[doc(hidden)]
     #[must_use = "the watch ends when this is dropped"]
     pub fn watch_idle(
         &self,
         follower: Option<(BrokerId, &FetchClock)>,
-        on_change: impl FnOnce() + Send + 'static,
+        on_change: impl FnOnce() -> Option<Arc<Notify>> + Send + 'static,
     ) -> IdleWatch {
         let follower = follower.map(|(replica, clock)| {
             let follower = Arc::new(IdleFollower::new(replica, clock));
@@ -84,12 +88,16 @@ impl Partition {
             followers.push(Arc::clone(&follower));
             follower
         });
-        let watch = match follower {
-            Some(_) => &self.log_end_watch,
-            None => &self.high_watermark_watch,
+        let registration = match follower {
+            Some(_) => self.log_end_watch.on_next_change(Box::new(on_change)),
+            // A partition may have too many consumers to serve them in turn.
+            None => self.high_watermark_watch.on_next_change(Box::new(|| {
+                on_change()?.notify_one();
+                None
+            })),
         };
         IdleWatch {
-            registration: watch.on_next_change(Box::new(on_change)),
+            registration,
             follower,
         }
     }

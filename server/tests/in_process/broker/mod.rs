@@ -1,6 +1,7 @@
 //! A whole broker in this process: version negotiation, refused input, stopping and starting again.
 
 mod fetch_sessions;
+mod follower_turns;
 mod idle_partitions;
 mod leaders;
 mod limits;

@@ -413,10 +413,10 @@ async fn a_follower_is_caught_up_as_of_the_last_fetch_that_left_out_an_idle_part
     for (is_watched, silent_s, is_kept) in [(true, 0, true), (true, 31, false), (false, 0, false)] {
         let (fixture, clock) = (Fixture::leading(1, &[B1, B2]), FetchClock::default());
         fixture.fetch(B2, 0);
-        let watch = fixture.partition.watch_idle(Some((B2, &clock)), || ());
+        let watch = fixture.partition.watch_idle(Some((B2, &clock)), || None);
         let watch = is_watched.then_some(watch);
         let given_up = FetchClock::default();
-        let _of_old_session = fixture.partition.watch_idle(Some((B2, &given_up)), || ());
+        let _of_old_session = fixture.partition.watch_idle(Some((B2, &given_up)), || None);
         tokio::time::advance(Duration::from_secs(600)).await;
         clock.set(fixture.context.now_ms(), None);
         tokio::time::advance(Duration::from_secs(silent_s)).await;

@@ -52,12 +52,28 @@ impl FetchSession {
             }
             std::mem::take(&mut changes.partitions)
         };
-        for key in &changed {
+        self.wake_each(&changed);
+        !changed.is_empty()
+    }
+
+    /// Records that the fetch which was `parked` waits no longer. The watches that have reported to it are dropped now,
+    /// because other followers may be waiting for their turn behind them.
+    pub(crate) fn on_wait_ended(&mut self, parked: &Arc<Notify>) {
+        let mut changes = self.watching.changes.lock();
+        // Otherwise a later request has taken the session over.
+        if (changes.parked.take_if(|own| Arc::ptr_eq(own, parked))).is_some() {
+            let changed = std::mem::take(&mut changes.partitions);
+            drop(changes);
+            self.wake_each(&changed);
+        }
+    }
+
+    fn wake_each(&mut self, keys: &[PartitionKey]) {
+        for key in keys {
             if let Some(index) = self.partitions.get_index_of(key) {
                 self.wake(index);
             }
         }
-        !changed.is_empty()
     }
 
     /// Handles a partition that the latest response has left out for having nothing new. The first time, the session
@@ -83,7 +99,7 @@ impl FetchSession {
             let watch = partition.watch_idle(follower, move || {
                 let mut changes = changes.lock();
                 changes.partitions.push(key);
-                changes.parked.iter().for_each(|parked| parked.notify_one());
+                changes.parked.clone()
             });
             remembered.watch = Some(Box::new(watch));
         }

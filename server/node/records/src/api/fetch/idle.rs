@@ -7,8 +7,32 @@ use tokio::sync::Notify;
 
 use super::Fetch;
 use super::evaluate::{Evaluation, Reader};
+use crate::fetch_session::cache::SharedSession;
 use crate::fetch_session::session::FetchSession;
 use crate::fetch_session::{Conditions, FetchContext};
+
+/// Tells a session when its parked fetch stops waiting, also if that is because its connection has ended.
+pub(super) struct SessionWait<'a> {
+    session: SharedSession,
+    notify: &'a Arc<Notify>,
+}
+
+impl<'a> SessionWait<'a> {
+    /// `None` for a fetch that is not incremental.
+    pub(super) fn of(context: &FetchContext, notify: &'a Arc<Notify>) -> Option<Self> {
+        let FetchContext::Incremental { session, .. } = context else {
+            return None;
+        };
+        let session = Arc::clone(session);
+        Some(Self { session, notify })
+    }
+}
+
+impl Drop for SessionWait<'_> {
+    fn drop(&mut self) {
+        self.session.lock().on_wait_ended(self.notify);
+    }
+}
 
 impl Fetch {
     /// Tells the session of an incremental fetch that this fetch has begun. If its [`Conditions`] have changed

@@ -52,6 +52,7 @@ use tokio::time::Instant;
 
 use self::authorization::{Denials, is_broker};
 use self::evaluate::{Evaluation, Limits, Pass, Reader};
+use self::idle::SessionWait;
 use crate::api::pending::deadline_after;
 use crate::fetch_session::context::SessionError;
 use crate::fetch_session::session::epoch_after;
@@ -280,6 +281,7 @@ impl Fetch {
     /// short, and when the broker stops.
     async fn wait(&mut self, context: &mut FetchContext) -> Evaluation {
         let (notify, parked_at) = (Arc::new(Notify::new()), clock::now());
+        let _session_wait = SessionWait::of(context, &notify);
         loop {
             let is_latest = self.add_changed(context, &notify);
             // Registered before the evaluation, so that no move falls between the two. Registered anew after each

@@ -6,7 +6,7 @@ use compat_tests::raw::{code, fetch_partition, fetch_request, s};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{BrokerId, FetchRequest};
 
-use crate::support::{LONG, one, produce, produce_all, set_topic_config};
+use crate::support::{LONG, among_many, one, produce, produce_all, set_topic_config};
 
 const TOPIC: &str = "nearby";
 const SELECTOR: &str = "replica.selector.class";
@@ -45,6 +45,18 @@ fn wait_until_served(cluster: &Cluster, broker: i32, offset: i64) {
     eventually(Cluster::PATIENCE, "the follower serves the record", || {
         let records = ask(cluster, broker, &from_offset(offset)).records;
         records.filter(|records| !records.is_empty())
+    });
+}
+
+#[test]
+fn a_consumer_of_many_partitions_is_sent_to_its_rack_although_it_is_at_the_end() {
+    for_highwater_cluster(&with_racks(), |cluster| {
+        cluster.create_topic(TOPIC, &[&[1, 2]], &[]);
+        produce_all(&mut cluster.connect(1).unwrap(), TOPIC, "read");
+        let request = among_many(TOPIC, 1).with_rack_id(s("r2"));
+        eventually(Cluster::PATIENCE, "the leader names the follower", || {
+            (ask(cluster, 1, &request).preferred_read_replica.0 == 2).then_some(())
+        });
     });
 }
 

@@ -11,6 +11,7 @@ use compat_tests::raw::{
     Batch, Connection, Record, batch_headers, code, fetch_partition, fetch_request,
     list_offsets_request, produce_request, s, topic_name,
 };
+use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
@@ -278,4 +279,11 @@ pub(crate) fn set_topic_config(cluster: &Cluster, topic: &str, key: &str, value:
     let via = cluster.awake_brokers()[0];
     let reply = cluster.connect(via).unwrap().call(1, &request).unwrap();
     assert_eq!(reply.responses[0].error_code, code::NONE, "{reply:?}");
+}
+
+/// A fetch of partition 0 from `offset`, and of so many that do not exist that a broker reads none in which the consumer
+/// is at the end.
+pub(crate) fn among_many(topic: &str, offset: i64) -> FetchRequest {
+    let partitions = (0..20).map(|index| fetch_partition(index, offset));
+    fetch_request(topic, partitions.collect())
 }

@@ -15,7 +15,7 @@ use kafka_protocol::messages::{
 
 use crate::librdkafka;
 use crate::support::{
-    LATEST, LONG, fetch, offset_at, one, produce, produce_all, produce_later,
+    LATEST, LONG, among_many, fetch, offset_at, one, produce, produce_all, produce_later,
     wait_for_end_of_session,
 };
 
@@ -128,6 +128,11 @@ fn an_isolated_leader_serves_what_is_committed_and_sends_its_clients_away() {
         // A consumer that has read from the successor must not reset its position.
         assert_eq!(
             fetch(&mut connection, TOPIC, 9).error_code,
+            code::NOT_LEADER_OR_FOLLOWER
+        );
+        let wide = cluster.connect(1).unwrap().call(12, &among_many(TOPIC, 1));
+        assert_eq!(
+            wide.unwrap().responses[0].partitions[0].error_code,
             code::NOT_LEADER_OR_FOLLOWER
         );
         let at_end = fetch_request(TOPIC, vec![fetch_partition(0, 1)]);

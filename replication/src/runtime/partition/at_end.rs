@@ -1,8 +1,8 @@
 //! The leader's answer to a consumer that has all committed records.
 //!
 //! A consumer without a fetch session asks this of all its partitions in every fetch. The checks
-//! are those of a [read](Partition::read), but they only load from memory: a lock or a reference
-//! count for each partition would cost more than the rest of the fetch.
+//! are those of a [read](Partition::read), but take neither the role's lock nor a reference
+//! count, which for each partition would cost more than the rest of the fetch.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 

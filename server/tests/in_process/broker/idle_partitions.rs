@@ -11,8 +11,8 @@ use super::*;
 const PARTITIONS: i32 = 70;
 const AN_HOUR_MS: i32 = 3_600_000;
 
-fn node_with_topics() -> Node {
-    let node = Node::start(&[]);
+fn node_with_topics(settings: &[(&str, &str)]) -> Node {
+    let node = Node::start(settings);
     let topics = [("t", PARTITIONS), ("u", 2)].map(|(name, partitions)| {
         create_topics_request::CreatableTopic::default()
             .with_name(text(name).into())
@@ -71,7 +71,7 @@ fn park(node: &Node, consumer: &mut Client, offsets: &[i64]) {
 
 #[test]
 fn the_response_is_that_of_a_fetch_which_reads_every_partition() {
-    let node = node_with_topics();
+    let node = node_with_topics(&[]);
     [1, 2, 2, 6, 7]
         .into_iter()
         .for_each(|index| append(&node, index));
@@ -125,7 +125,7 @@ fn the_response_is_that_of_a_fetch_which_reads_every_partition() {
 
 #[test]
 fn a_record_in_any_partition_ends_the_wait_and_all_high_watermarks_are_reported() {
-    let node = node_with_topics();
+    let node = node_with_topics(&[]);
     let (mut consumer, mut offsets) = (node.connect(), [0; PARTITIONS as usize]);
     for index in 0..PARTITIONS {
         park(&node, &mut consumer, &offsets);
@@ -141,7 +141,7 @@ fn a_record_in_any_partition_ends_the_wait_and_all_high_watermarks_are_reported(
 
 #[test]
 fn the_deletion_of_the_topic_ends_the_wait() {
-    let node = node_with_topics();
+    let node = node_with_topics(&[]);
     let mut consumer = node.connect();
     park(&node, &mut consumer, &[0; PARTITIONS as usize]);
     let request = DeleteTopicsRequest::default()
@@ -158,4 +158,35 @@ fn the_deletion_of_the_topic_ends_the_wait() {
         .iter()
         .map(|data| data.error_code);
     assert!(errors.any(|code| gone.iter().any(|error| error.code() == code)));
+}
+
+#[test]
+fn a_consumer_without_the_right_to_read_learns_no_offsets() {
+    let node = node_with_topics(&[
+        (
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        ),
+        ("allow.everyone.if.no.acl.found", "true"),
+    ]);
+    // Allows another user to read the literal topic.
+    let acl = create_acls_request::AclCreation::default()
+        .with_resource_type(2)
+        .with_resource_name(text("t"))
+        .with_resource_pattern_type(3)
+        .with_principal(text("User:other"))
+        .with_host(text("*"))
+        .with_operation(3)
+        .with_permission_type(3);
+    let mut consumer = node.connect();
+    let created = consumer.call(&CreateAclsRequest::default().with_creations(vec![acl]), 3);
+    assert_eq!(created.results[0].error_code, 0);
+    let partitions = (0..PARTITIONS).map(|index| at(index, 0));
+    let request = FetchRequest::default().with_topics(vec![of_topic("t", partitions)]);
+    until("every partition is denied", || {
+        let response = consumer.call(&request, 12);
+        let denied = (ResponseError::TopicAuthorizationFailed.code(), -1);
+        (response.responses[0].partitions.iter())
+            .all(|data| (data.error_code, data.high_watermark) == denied)
+    });
 }

@@ -75,6 +75,17 @@ fn leaving_at_any_stage_restores_the_users_settings_and_removes_the_faults() {
     playground.act(LEAVE);
     assert_restored(&playground, &settings);
 
+    // While a write waits on a connection that the restart of its broker closes.
+    run_steps(&playground, "after-append", 0);
+    playground.act(NEXT);
+    std::thread::sleep(Duration::from_millis(1500));
+    playground.act(LEAVE);
+    assert_restored(&playground, &settings);
+
+    // Without a lesson.
+    playground.act(LEAVE);
+    assert_restored(&playground, &settings);
+
     // After a change of lessons, and a step that has failed because its broker is already down.
     run_steps(&playground, "slow-follower", 1);
     run_steps(&playground, "epoch-truncation", 2);

@@ -66,8 +66,10 @@ impl World {
 
     /// Leaves the lesson, at whatever stage, and returns once its faults and settings are undone.
     pub(crate) async fn leave_lesson(self: &Arc<Self>) -> Result<(), String> {
-        self.state.lock().lesson = None;
-        self.set_rate(0);
+        let left = self.state.lock().lesson.take();
+        if left.is_some() {
+            self.set_rate(0);
+        }
         let world = Arc::clone(self);
         // In a task, so that it goes on if the page is closed.
         let restored = task::spawn(async move { world.restore().await }).await;
@@ -149,13 +151,18 @@ impl World {
             .filter(|id| self.process(*id) == Process::Down);
         try_join_all(down.map(|broker| self.start(broker, lag_ms))).await?;
         let deadline = Instant::now() + READY_TIMEOUT;
-        while admin::active_brokers(self.any_client()?).await? < BROKERS.len() {
-            if Instant::now() > deadline {
-                return Err(
-                    "timed out waiting for the controller to unfence all brokers".to_owned(),
-                );
+        loop {
+            // The first call after a restart finds the connection closed.
+            match admin::active_brokers(self.any_client()?).await {
+                Ok(active) if active >= BROKERS.len() => break,
+                _ if Instant::now() <= deadline => sleep(LOOK).await,
+                Ok(_) => {
+                    return Err(
+                        "timed out waiting for the controller to unfence all brokers".to_owned(),
+                    );
+                }
+                Err(error) => return Err(error),
             }
-            sleep(LOOK).await;
         }
         self.new_topic(&old, replicas, min_isr).await?;
         self.state.lock().acks = -1;

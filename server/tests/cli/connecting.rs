@@ -219,7 +219,11 @@ fn kafkas_scripts_take_neither_b_nor_the_variables() {
 fn the_default_address_is_refused_for_properties_that_may_be_meant_for_others() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("client.properties");
-    std::fs::write(&file, "bootstrap.controllers=127.0.0.1:1\n").unwrap();
+    std::fs::write(
+        &file,
+        "bootstrap.controllers=127.0.0.1:1\nbootstrap.servers=127.0.0.1:9092\n",
+    )
+    .unwrap();
     let mut command = highwater(&["metadata-quorum", "describe", "--status", "-F"]);
     assert_refused(command.arg(file), "name other servers than the default");
     let mut command = highwater(&["topics", "--list", "-F", "/dev/stdin"]);

@@ -1,5 +1,6 @@
 //! Which cluster a short command connects to: an option wins over its variable, and that over the default.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -98,8 +99,7 @@ impl Connection {
                  name the brokers with -b"
             );
             ensure!(
-                self.file(None)
-                    .is_none_or(|file| file.is_file() || !file.exists()),
+                !self.file(None).as_deref().is_some_and(is_pipe),
                 "Client properties in a pipe may be meant for other servers than the default {LOCAL_BROKER}: name the \
                  brokers with -b"
             );
@@ -148,18 +148,20 @@ impl Connection {
     /// Whether the client properties name other brokers than the local one.
     fn has_other_servers(&self) -> bool {
         let servers = self.servers_with(self.file(None).as_deref());
-        servers.is_some_and(|servers| ![LOCAL_BROKER, "localhost:9092"].contains(&servers.trim()))
+        servers
+            .iter()
+            .any(|servers| ![LOCAL_BROKER, "localhost:9092"].contains(&servers.trim()))
     }
 
     /// Whether the client properties of the command line name any brokers, or are in a pipe, which may.
     pub(super) fn may_name_servers(&self) -> bool {
         let file = self.command_config.as_deref();
-        file.is_some_and(|file| !file.is_file()) || self.servers_with(file).is_some()
+        file.is_some_and(is_pipe) || !self.servers_with(file).is_empty()
     }
 
-    /// The brokers that the options' properties name, or else those in `file`. A pipe is left unread, and a file that
+    /// For each key that names servers, its value in the options' properties, or else in `file`. A pipe is left unread, and a file that
     /// cannot be read is reported when the properties are loaded.
-    fn servers_with(&self, file: Option<&Path>) -> Option<String> {
+    fn servers_with(&self, file: Option<&Path>) -> Vec<String> {
         let entries = file
             .filter(|file| file.is_file())
             .and_then(|file| read_properties_file(file).ok())
@@ -169,10 +171,9 @@ impl Connection {
             .command_property
             .iter()
             .filter_map(|property| property.split_once('='));
-        let (_, servers) = of_file
-            .chain(of_options)
-            .rfind(|(key, _)| SERVER_KEYS.contains(key))?;
-        Some(servers.to_owned())
+        let last_values = BTreeMap::from_iter(of_file.chain(of_options));
+        let servers = SERVER_KEYS.iter().filter_map(|key| last_values.get(key));
+        servers.map(|&servers| servers.to_owned()).collect()
     }
 
     pub(crate) async fn cluster(&self) -> Result<Cluster> {
@@ -183,6 +184,12 @@ impl Connection {
         let address = self.checked_address().await?;
         Ok(Cluster::new(&address, properties, CLIENT_ID)?)
     }
+}
+
+/// Whether the file has content that can be read only once.
+fn is_pipe(file: &Path) -> bool {
+    let is_stream = |found: std::fs::Metadata| !found.is_file() && !found.is_dir();
+    file != Path::new("/dev/null") && file.metadata().is_ok_and(is_stream)
 }
 
 fn variable(name: &str) -> Option<OsString> {

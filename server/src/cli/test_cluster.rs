@@ -170,7 +170,7 @@ async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::R
         failed = serve(&cluster, secured.as_ref(), &is_ready) => failed,
         received = signals.next() => {
             match received {
-                _ if is_ready.get() && is_stdin_a_pipe() => {}
+                _ if is_ready.get() && !arguments.ignore_stdin && is_stdin_a_pipe() => {}
                 Received::END_OF_STDIN => {
                     say_why_it_ends("its stdin is closed. To keep it running, add --ignore-stdin");
                 }

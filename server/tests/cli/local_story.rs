@@ -185,6 +185,15 @@ fn a_start_that_fails_says_why_once() {
     assert_eq!(reasons.count(), 1, "{:#?}", terminal.screen);
 }
 
+/// Gives a node's directory the id of another.
+fn damage(site: &Site, node: &str) {
+    let file = site.dir.path().join(node).join("meta.properties");
+    let damaged = fs::read_to_string(&file)
+        .unwrap()
+        .replace("node.id=", "node.id=7");
+    fs::write(file, damaged).unwrap();
+}
+
 #[test]
 fn the_story_begins_without_a_node_that_cannot_start() {
     let site = Site::new();
@@ -193,11 +202,7 @@ fn the_story_begins_without_a_node_that_cannot_start() {
     terminal.until_shown("Ctrl-C stops all");
     site.create("orders --replica-assignment 1:2");
     terminal.close();
-    let file = site.dir.path().join("broker-3/meta.properties");
-    let damaged = fs::read_to_string(&file)
-        .unwrap()
-        .replace("node.id=3", "node.id=7");
-    fs::write(file, damaged).unwrap();
+    damage(&site, "broker-3");
 
     let mut terminal = Terminal::open(
         &site,
@@ -210,6 +215,11 @@ fn the_story_begins_without_a_node_that_cannot_start() {
     terminal.until_shown("broker 2 has ended");
     site.signal("broker-1", Signal::KILL);
     terminal.until_shown(" -> none");
+    terminal.close();
+
+    damage(&site, "controller-101");
+    let mut terminal = Terminal::open(&site, options);
+    terminal.until_shown("no majority of controllers");
     terminal.close();
 }
 

@@ -38,6 +38,8 @@ fn print_all(lines: impl IntoIterator<Item = impl AsRef<str>>) {
 pub(super) struct Output {
     /// `None` if all lines are printed.
     story: Option<(Story, LogFiles)>,
+    /// Whether the story has said that the controllers now lack a majority.
+    has_told_of_majority: bool,
     /// `--data-dir` with a blank before it, unless it is the default.
     data_dir_option: String,
     /// The words of a warning that is not printed.
@@ -60,6 +62,7 @@ impl Output {
         };
         Ok(Self {
             story: story.transpose()?.map(|files| (Story::default(), files)),
+            has_told_of_majority: false,
             data_dir_option,
             left_out: None,
         })
@@ -162,19 +165,21 @@ impl Output {
             return print_plain(&ended);
         }
         print_plain(&format!("{ended}. Start it again with: {restart}"));
-        // Nodes that refuse their settings all exit, and advice on the quorum would mislead.
-        if (story.is_serving() || !end.has_exit_code())
-            && node.is_controller
-            && !outages.has_majority()
-        {
+        // Before the banner, the other nodes may be about to exit for the same reason.
+        if story.is_serving() && node.is_controller && !outages.has_majority() {
+            self.has_told_of_majority = true;
             print_plain(NO_MAJORITY);
             print_all(outages.advice_on_controllers(node));
         }
         print_all(story.on_ended(node, Instant::now()));
     }
 
-    pub(super) fn on_tick(&mut self, has_outage: bool) {
+    pub(super) fn on_tick(&mut self, has_outage: bool, has_majority: bool) {
         if let Some((story, _)) = &mut self.story {
+            if !has_majority && !self.has_told_of_majority {
+                print_plain(NO_MAJORITY);
+            }
+            self.has_told_of_majority = !has_majority;
             print_all(story.on_tick(has_outage, Instant::now()));
         }
     }
@@ -189,10 +194,6 @@ pub(super) enum End {
 }
 
 impl End {
-    fn has_exit_code(&self) -> bool {
-        matches!(self, End::Exited(Ok(status)) if status.code().is_some())
-    }
-
     fn in_full(&self) -> String {
         match self {
             End::Exited(Ok(status)) => status.to_string(),

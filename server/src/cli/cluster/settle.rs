@@ -15,7 +15,6 @@ use super::plan::{ClusterPlan, NodePlan};
 use crate::cli::in_full;
 use crate::cli::ready::{connection_options, program};
 use crate::cli::secure::Secured;
-use crate::cli::shortcuts::is_among;
 
 const CLIENT_ID: &str = "highwater-cluster";
 const CALL_TIMEOUT_MS: i32 = 10_000;
@@ -51,13 +50,17 @@ impl<'a> Settling<'a> {
         last_run: LastRun,
         this_run: LastRun,
     ) -> Self {
+        let protocols = node
+            .setting("listener.security.protocol.map")
+            .unwrap_or_default();
+        let is_plaintext = (protocols.split(','))
+            .any(|entry| entry.trim().eq_ignore_ascii_case("PLAINTEXT:PLAINTEXT"));
         let rebalance = node.setting("auto.leader.rebalance.enable");
         Self {
             plan,
             client_file: secured.map(Secured::client_file),
             connection: connection_options(&plan.bootstrap_servers(), secured),
-            may_spread: plan.brokers > 1
-                && !is_among("listener.security.protocol.map", &plan.overrides),
+            may_spread: plan.brokers > 1 && (is_plaintext || secured.is_some()),
             may_elect: !rebalance.is_some_and(|value| value.eq_ignore_ascii_case("false")),
             last_run,
             this_run,

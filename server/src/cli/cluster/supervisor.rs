@@ -272,7 +272,8 @@ impl<'a> Supervisor<'a> {
 
     fn on_tick(&mut self) {
         self.probe();
-        self.output.on_tick(self.has_outage());
+        self.output
+            .on_tick(self.has_outage(), self.outages.has_majority());
     }
 
     /// Whether a node is down, stopping, or starting again.

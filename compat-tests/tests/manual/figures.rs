@@ -69,15 +69,19 @@ fn assert_has(text: &str, claims: &[String]) {
     );
 }
 
-fn perf_tool() -> String {
-    let table = Section::of(BENCHMARKS, "Real clients");
-    let [plain, lz4] = ["`perf-uncompressed`", "`perf-lz4`"].map(|name| table.ratio(name, 2));
-    format!("{:.0} % less CPU", 100.0 * (1.0 - plain.max(lz4)))
+const APPLICATIONS: [&str; 2] = ["`application-java`", "`application-librdkafka`"];
+
+/// With the client that gives the smaller saving.
+fn application_cpu() -> String {
+    let table = Section::of(BENCHMARKS, "An application");
+    let [java, librdkafka] = APPLICATIONS.map(|name| table.ratio(name, 2));
+    format!("{:.0} % less CPU", 100.0 * (1.0 - java.max(librdkafka)))
 }
 
-fn saturated_broker() -> String {
-    let ratio = Section::of(BENCHMARKS, "One broker").ratio("`produce-1k`", 0);
-    format!("{ratio:.0} times as many small produce requests")
+fn application_rates() -> String {
+    let table = Section::of(BENCHMARKS, "An application");
+    let [java, librdkafka] = APPLICATIONS.map(|name| table.ratio(name, 3));
+    format!("below 50 ms is {java:.0} times Kafka's with the Java client, and {librdkafka:.0} times with librdkafka")
 }
 
 fn failover() -> String {
@@ -89,11 +93,11 @@ fn failover() -> String {
 
 #[test]
 fn the_readme_has_only_performance_figures_that_were_measured() {
-    let claims = [perf_tool(), saturated_broker(), failover()];
+    let claims = [application_cpu(), application_rates(), failover()];
     let Section(mut text) = Section::of("README.md", "Performance");
     assert_has(&text, &claims);
 
-    let names = ["Kafka 4.4.0", "kill -9", "p50, p99 and p999", "p99 "];
+    let names = ["Kafka 4.4.0", "kill -9", "p99 "];
     for checked in claims.iter().map(String::as_str).chain(names) {
         text = text.replace(checked, "");
     }

@@ -81,7 +81,9 @@ fn application_cpu() -> String {
 fn application_rates() -> String {
     let table = Section::of(BENCHMARKS, "An application");
     let [java, librdkafka] = APPLICATIONS.map(|name| table.ratio(name, 3));
-    format!("below 50 ms is {java:.0} times Kafka's with the Java client, and {librdkafka:.0} times with librdkafka")
+    format!(
+        "below 50 ms is {java:.0} times Kafka's with the Java client, and {librdkafka:.0} times with librdkafka"
+    )
 }
 
 fn failover() -> String {

@@ -5,7 +5,7 @@
 //! error, or if the client does not want to wait. Otherwise it is parked on the offset watches of its partitions, and
 //! evaluated again whenever one of them moves. Nothing polls. Of a session's partitions, only those that may have
 //! changed are evaluated at all. Of many partitions without a session, those in which a consumer is
-//! [at the end](at_end) are checked, but not read.
+//! at the end are checked, but not read.
 //!
 //! # Invariants
 //! - A consumer reads below the high watermark, or below the last stable offset for `read_committed`. Only a follower

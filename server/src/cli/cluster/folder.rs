@@ -34,20 +34,18 @@ impl LastRun {
         }
     }
 
-    fn read(dir: &Path) -> anyhow::Result<Self> {
+    fn read(dir: &Path, last_start: &LastStart) -> anyhow::Result<Self> {
         let file = dir.join(LAST_RUN_FILE);
         if let Some(text) = secure::read(&file)? {
             let context = || format!("cannot read {}, which may be deleted", file.display());
             return serde_json::from_str(&text).with_context(context);
         }
         // Earlier releases have only the nodes' files, which tell of the first three brokers and of the voters.
-        let factor = last_setting(dir, "default.replication.factor")?;
-        let factor = factor.and_then(|text| text.parse().ok());
-        let voter = last_voter(dir)?.filter(|id| *id < FIRST_DEDICATED_ID);
-        Ok(Self::of(
-            factor.max(voter).unwrap_or(1),
-            &last_properties(dir)?,
-        ))
+        let voter = last_start
+            .last_voter()
+            .filter(|id| *id < FIRST_DEDICATED_ID);
+        let brokers = last_start.replication_factor().max(voter).unwrap_or(1);
+        Ok(Self::of(brokers, &last_start.0))
     }
 
     pub(super) fn write(self, dir: &Path) -> anyhow::Result<()> {
@@ -63,8 +61,7 @@ pub(super) struct StoredCluster {
     controllers: Controllers,
     /// The brokers that have data, in ascending order.
     with_data: Vec<u16>,
-    /// The last voter that the nodes' files name.
-    last_voter: Option<u16>,
+    last_start: LastStart,
 }
 
 impl StoredCluster {
@@ -81,8 +78,9 @@ impl StoredCluster {
         let Some(id) = cluster_id else {
             return Ok(None);
         };
+        let last_start = LastStart::read(dir)?;
         // A controller whose directory was deleted is still a voter.
-        let last_voter = last_voter(dir)?;
+        let last_voter = last_start.last_voter();
         let highest_node = with_data.last().copied().max(last_voter).unwrap_or(0);
         let controllers = match highest_node.checked_sub(FIRST_DEDICATED_ID) {
             Some(index) => Controllers::Dedicated(index + 1),
@@ -91,10 +89,10 @@ impl StoredCluster {
         with_data.retain(|id| *id < FIRST_DEDICATED_ID);
         Ok(Some(Self {
             id,
-            last_run: LastRun::read(dir)?,
+            last_run: LastRun::read(dir, &last_start)?,
             controllers,
             with_data,
-            last_voter,
+            last_start,
         }))
     }
 
@@ -107,7 +105,8 @@ impl StoredCluster {
             return Ok(size);
         };
         // The files of a start that failed may name voters that have never run.
-        let voters = combined_voters(size).min(self.last_voter.unwrap_or(MAX_CONTROLLERS));
+        let voters =
+            combined_voters(size).min(self.last_start.last_voter().unwrap_or(MAX_CONTROLLERS));
         if self.controllers == Controllers::Combined && wanted < voters {
             bail!(
                 "brokers 1 to {voters} are this cluster's controllers, and --brokers {wanted} would remove some of \
@@ -136,42 +135,51 @@ impl StoredCluster {
              cluster with --data-dir"
         )
     }
+
+    /// If the last run had fewer than so many `brokers`, the internal topics in `dir` that now have too few replicas,
+    /// each with what precedes `.replication.factor` in the name of its setting.
+    pub(super) fn short_topics(
+        &self,
+        dir: &Path,
+        brokers: u16,
+    ) -> Vec<(&'static str, &'static str)> {
+        let factor = replication_factor(brokers);
+        let earlier = self.last_start.replication_factor();
+        let is_enlarged = earlier.is_some_and(|had| had < factor);
+        let is_short = |topic: &str| {
+            let folders =
+                (1..=brokers).map(|id| dir.join(node_name(id)).join(format!("{topic}-0")));
+            (1..factor.into()).contains(&folders.filter(|folder| folder.is_dir()).count())
+        };
+        let topics = INTERNAL_TOPICS.into_iter();
+        Vec::from_iter(topics.filter(|(topic, _)| is_enlarged && is_short(topic)))
+    }
 }
 
-/// If the last run in `dir` had fewer than so many `brokers`, the internal topics that now have too few replicas, each
-/// with what precedes `.replication.factor` in the name of its setting.
-pub(super) fn short_topics(
-    dir: &Path,
-    brokers: u16,
-) -> anyhow::Result<Vec<(&'static str, &'static str)>> {
-    let factor = replication_factor(brokers);
-    let earlier = last_setting(dir, "default.replication.factor")?;
-    let is_enlarged = earlier.is_some_and(|text| text.parse().is_ok_and(|had: u16| had < factor));
-    let is_short = |topic: &str| {
-        let folders = (1..=brokers).map(|id| dir.join(node_name(id)).join(format!("{topic}-0")));
-        (1..factor.into()).contains(&folders.filter(|folder| folder.is_dir()).count())
-    };
-    let topics = INTERNAL_TOPICS.into_iter();
-    Ok(Vec::from_iter(
-        topics.filter(|(topic, _)| is_enlarged && is_short(topic)),
-    ))
-}
+/// The first broker's properties as the last start wrote them, even if it then failed.
+struct LastStart(String);
 
-/// The id of the last voter of the last start.
-fn last_voter(dir: &Path) -> anyhow::Result<Option<u16>> {
-    let voters = last_setting(dir, "controller.quorum.voters")?;
-    Ok(voters.and_then(|voters| voters.rsplit(',').next()?.split_once('@')?.0.parse().ok()))
-}
+impl LastStart {
+    fn read(dir: &Path) -> anyhow::Result<Self> {
+        let file = dir.join(node_name(1)).with_extension("properties");
+        Ok(Self(secure::read(&file)?.unwrap_or_default()))
+    }
 
-/// What the last start has set for the first broker, before the overrides.
-fn last_setting(dir: &Path, key: &str) -> anyhow::Result<Option<String>> {
-    let text = last_properties(dir)?;
-    let mut lines = text.lines();
-    let value = lines.find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
-    Ok(value.map(str::to_owned))
-}
+    fn last_voter(&self) -> Option<u16> {
+        let last = self
+            .planned("controller.quorum.voters")?
+            .rsplit(',')
+            .next()?;
+        last.split_once('@')?.0.parse().ok()
+    }
 
-fn last_properties(dir: &Path) -> anyhow::Result<String> {
-    let file = dir.join(node_name(1)).with_extension("properties");
-    Ok(secure::read(&file)?.unwrap_or_default())
+    fn replication_factor(&self) -> Option<u16> {
+        self.planned("default.replication.factor")?.parse().ok()
+    }
+
+    /// The value of `key` before the overrides.
+    fn planned(&self, key: &str) -> Option<&str> {
+        let mut lines = self.0.lines();
+        lines.find_map(|line| line.strip_prefix(key)?.strip_prefix('='))
+    }
 }

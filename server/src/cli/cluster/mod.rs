@@ -126,12 +126,12 @@ fn plan(
             (options.controllers).map_or(Controllers::Combined, Controllers::Dedicated),
         ),
     };
-    let short_topics =
-        folder::short_topics(data_dir, brokers)?
-            .into_iter()
-            .filter(|(_, prefix)| {
-                !is_among(&format!("{prefix}.replication.factor"), &options.overrides)
-            });
+    let short_topics = stored
+        .iter()
+        .flat_map(|stored| stored.short_topics(data_dir, brokers))
+        .filter(|(_, prefix)| {
+            !is_among(&format!("{prefix}.replication.factor"), &options.overrides)
+        });
     Ok(ClusterPlan {
         short_topics: short_topics.map(|(topic, _)| topic).collect(),
         absent: stored

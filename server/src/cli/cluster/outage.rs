@@ -14,9 +14,6 @@ pub(super) const NO_MAJORITY: &str = "no majority of controllers: no leader can 
 /// The nodes that have ended. One that the user starts by hand is no child of this process, so its port is watched.
 pub(super) struct Outages<'a> {
     nodes: &'a [NodePlan],
-    /// The nodes without a child process.
-    exited: BTreeSet<u16>,
-    /// Those of them that do not run now.
     down: BTreeSet<u16>,
 }
 
@@ -24,7 +21,6 @@ impl<'a> Outages<'a> {
     pub(super) fn new(nodes: &'a [NodePlan]) -> Self {
         Self {
             nodes,
-            exited: BTreeSet::new(),
             down: BTreeSet::new(),
         }
     }
@@ -43,21 +39,16 @@ impl<'a> Outages<'a> {
     }
 
     pub(super) fn on_exited(&mut self, id: u16) {
-        self.exited.insert(id);
         self.down.insert(id);
     }
 
     pub(super) fn on_started(&mut self, id: u16) {
-        self.exited.remove(&id);
         self.down.remove(&id);
     }
 
     /// Finds a node that the user has started or ended by hand since the last call.
-    pub(super) fn probe(&mut self) -> Option<&'a NodePlan> {
-        let mut exited = self
-            .nodes
-            .iter()
-            .filter(|node| self.exited.contains(&node.id));
+    pub(super) fn probe(&mut self, is_child: impl Fn(u16) -> bool) -> Option<&'a NodePlan> {
+        let mut exited = self.nodes.iter().filter(|node| !is_child(node.id));
         let changed = exited.find(|node| {
             let is_listening = TcpStream::connect_timeout(&node.address, PROBE_INTERVAL).is_ok();
             is_listening == self.is_down(node.id)

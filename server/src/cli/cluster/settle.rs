@@ -22,6 +22,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The wait for the replicas ends when none has joined an ISR for so long. An observer never does.
 const NO_PROGRESS: Duration = Duration::from_secs(3);
 
+/// The client of all steps, or why there is none, which each step that needs one reports.
+type Client = Result<Cluster, KafkaError>;
+
 pub(super) struct Settled {
     /// What to tell the user.
     pub(super) lines: Vec<String>,
@@ -80,8 +83,9 @@ impl<'a> Settling<'a> {
     /// The cluster runs whatever fails here.
     pub(super) async fn run(&self) -> Settled {
         let (mut lines, mut this_run) = (Vec::new(), self.this_run);
+        let client = self.client();
         if self.may_spread
-            && let Err(error) = self.spread_leaders().await
+            && let Err(error) = self.spread_leaders(&client).await
         {
             lines.push(format!(
                 "warning: cannot move the partitions to their preferred leaders ({error}). To do that: {} \
@@ -91,7 +95,7 @@ impl<'a> Settling<'a> {
             ));
         }
         if let Some(value) = self.new_min_isr() {
-            lines.push(match self.set_min_isr(value).await {
+            lines.push(match set_min_isr(&client, value).await {
                 Ok(()) => format!(
                     "{MIN_INSYNC_REPLICAS} is now {value}, for all topics that do not set their own"
                 ),
@@ -108,7 +112,7 @@ impl<'a> Settling<'a> {
             lines.push(format!("warning: {}", in_full(&error)));
         }
         // Without it, the story may begin with the election above.
-        let metadata_offset = self.metadata_offset().await.ok().flatten();
+        let metadata_offset = self.metadata_offset(&client).await.ok().flatten();
         Settled {
             lines,
             metadata_offset,
@@ -133,20 +137,19 @@ impl<'a> Settling<'a> {
         )
     }
 
-    async fn metadata_offset(&self) -> Result<Option<i64>, KafkaError> {
+    async fn metadata_offset(&self, client: &Client) -> Result<Option<i64>, KafkaError> {
         if !self.may_spread {
             return Ok(None);
         }
         let request = requests::describe_quorum(CLUSTER_METADATA_TOPIC);
-        let response = self
-            .connect()?
+        let response = usable(client)?
             .call_controller("describeMetadataQuorum", &request)
             .await?;
         let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
         Ok(partitions.next().map(|log| log.high_watermark - 1))
     }
 
-    fn connect(&self) -> Result<Cluster, KafkaError> {
+    fn client(&self) -> Client {
         let mut properties = ClientProperties::load(self.client_file.as_deref())?;
         for key in ["default.api.timeout.ms", "request.timeout.ms"] {
             properties.set(key, &CALL_TIMEOUT_MS.to_string());
@@ -154,18 +157,10 @@ impl<'a> Settling<'a> {
         Cluster::new(&self.plan.bootstrap_servers(), &properties, CLIENT_ID)
     }
 
-    async fn set_min_isr(&self, value: i32) -> Result<(), KafkaError> {
-        let change = (MIN_INSYNC_REPLICAS.to_owned(), Some(value.to_string()));
-        let all_brokers = [(String::new(), vec![change])];
-        self.connect()?
-            .alter_configs(ResourceType::Broker, &all_brokers)
-            .await
-    }
-
     /// Waits until the replicas are in sync, and asks for one preferred election: the broker that stopped last is the
     /// only one that may lead at first, and the controllers would leave it at that for five minutes.
-    async fn spread_leaders(&self) -> Result<(), KafkaError> {
-        let cluster = self.connect()?;
+    async fn spread_leaders(&self, client: &Client) -> Result<(), KafkaError> {
+        let cluster = usable(client)?;
         let (mut fewest, mut deadline) = (usize::MAX, Instant::now());
         let metadata = loop {
             let metadata = cluster.metadata(None).await?;
@@ -188,6 +183,18 @@ impl<'a> Settling<'a> {
         // A single partition fails only if its preferred leader is absent or behind.
         KafkaError::check(response.error_code, None)
     }
+}
+
+fn usable(client: &Client) -> Result<&Cluster, KafkaError> {
+    client.as_ref().map_err(Clone::clone)
+}
+
+async fn set_min_isr(client: &Client, value: i32) -> Result<(), KafkaError> {
+    let change = (MIN_INSYNC_REPLICAS.to_owned(), Some(value.to_string()));
+    let all_brokers = [(String::new(), vec![change])];
+    usable(client)?
+        .alter_configs(ResourceType::Broker, &all_brokers)
+        .await
 }
 
 fn partitions(metadata: &MetadataResponse) -> impl Iterator<Item = &MetadataResponsePartition> {

@@ -152,15 +152,15 @@ impl<'a> Supervisor<'a> {
     }
 
     fn on_event(&mut self, event: NodeEvent) {
-        let (id, has_outage) = (event.id(), self.has_outage());
+        let id = event.id();
         let node = self.nodes.iter().find(|node| node.id == id);
         let Some((node, child)) = node.zip(self.children.get_mut(&id)) else {
             return;
         };
         match event {
             NodeEvent::Logged { line, .. } => {
-                self.output.on_logged(node, &line, has_outage);
-                child.last_line = line;
+                child.last_line.clone_from(&line);
+                self.output.on_logged(node, &line, self.has_outage());
             }
             NodeEvent::Ready { line, .. } => {
                 child.phase = Phase::Ready;
@@ -181,6 +181,8 @@ impl<'a> Supervisor<'a> {
     }
 
     fn on_exited(&mut self, node: &NodePlan, end: &End) {
+        // While the node still counts as a child, whose closed port is no news.
+        self.probe();
         let Some(child) = self.children.remove(&node.id) else {
             return;
         };
@@ -192,7 +194,6 @@ impl<'a> Supervisor<'a> {
                 "{name} has ended before it was ready ({how}). Its last line: {line}"
             ))
         });
-        self.probe();
         self.starting.remove(&node.id);
         self.outages.on_exited(node.id);
         let requests = Vec::from_iter(child.until_ended.into_iter().map(|(_, replies)| replies));
@@ -288,7 +289,7 @@ impl<'a> Supervisor<'a> {
 
     /// Reports the nodes that the user has started or ended by hand.
     fn probe(&mut self) {
-        while let Some(node) = self.outages.probe() {
+        while let Some(node) = self.outages.probe(|id| self.children.contains_key(&id)) {
             if self.outages.is_down(node.id) {
                 let is_last = self.is_over();
                 self.output

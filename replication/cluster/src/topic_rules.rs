@@ -102,6 +102,24 @@ impl TopicRules {
         self.min_isr_without(&partition.replicas, partition.uncounted_replicas())
     }
 
+    /// Whether the ISR of `partition` is too small to commit.
+    #[doc(hidden)]
+    pub fn is_under_min_isr(&self, partition: &PartitionImage) -> bool {
+        partition.isr.len() < self.min_isr_of(partition)
+    }
+
+    /// The replicas that make `partition` under-replicated: those that should be in sync and are not. Observers and
+    /// the replicas that a reassignment adds need not be.
+    #[doc(hidden)]
+    pub fn missing_replicas(&self, partition: &PartitionImage) -> impl Iterator<Item = BrokerId> {
+        // Without eligible leader replicas, the last replica stays in the ISR when it is lost.
+        partition.replicas.iter().copied().filter(move |id| {
+            (partition.leader.is_none() || !partition.isr.contains(id))
+                && !partition.adding_replicas.contains(id)
+                && !self.is_observer(*id)
+        })
+    }
+
     /// The effective minimum of `replicas` without the `adding` ones, and at least 1. No leader
     /// commits with a smaller ISR; one of Apache Kafka or of an earlier release may need a larger one.
     pub(super) fn min_isr_without(&self, replicas: &[BrokerId], adding: &[BrokerId]) -> usize {

@@ -75,17 +75,13 @@ pub(crate) fn of_topic(
         .map(|group| partition_for(group, topic.partitions.len() as i32));
     let mut outages = BTreeMap::new();
     for (number, partition) in (0..).zip(topic.partitions.iter()) {
-        // Without eligible leader replicas, the last replica stays in the ISR when it is lost.
-        let is_missed = |id: &BrokerId| {
-            (partition.leader.is_none() || !partition.isr.contains(id))
-                && !partition.adding_replicas.contains(id)
-                && !rules.is_observer(*id)
-        };
         let trouble = match partition.leader {
             None => Trouble::NoLeader,
             Some(leader) if is_silent(leader) => Trouble::SilentLeader,
-            _ if !partition.replicas.iter().any(is_missed) => continue,
-            _ if partition.isr.len() < rules.min_isr_of(partition) => Trouble::UnderMinIsr,
+            // This spares a healthy topic the look-up of its rules.
+            _ if partition.isr.len() == partition.replicas.len() => continue,
+            _ if rules.missing_replicas(partition).next().is_none() => continue,
+            _ if rules.is_under_min_isr(partition) => Trouble::UnderMinIsr,
             _ => Trouble::UnderReplicated,
         };
         let outage = outages.entry(trouble).or_insert_with(|| TopicOutage {
@@ -101,8 +97,9 @@ pub(crate) fn of_topic(
         if outage.partitions.len() < MAX_PARTITIONS {
             outage.partitions.push(number);
         }
-        let missed = partition.replicas.iter().copied().filter(is_missed);
-        outage.missing.extend(missed.map(|id| id.0));
+        outage
+            .missing
+            .extend(rules.missing_replicas(partition).map(|id| id.0));
         if partition_of_group == Some(number) {
             outage.group = group.map(str::to_owned);
         }

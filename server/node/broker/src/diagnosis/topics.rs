@@ -96,10 +96,8 @@ pub(super) fn lookalikes(image: &ClusterImage, report: &Report) -> BTreeMap<Stri
 }
 
 fn under_min_isr(topic: &TopicImage, rules: &TopicRules) -> Option<TopicProblem> {
-    let short = (topic.partitions.iter())
-        .filter(|partition| partition.isr.len() < rules.min_isr_of(partition));
-    let missing = (short.clone())
-        .flat_map(|partition| (partition.replicas.iter()).filter(|id| !partition.isr.contains(id)));
+    let short = (topic.partitions.iter()).filter(|partition| rules.is_under_min_isr(partition));
+    let missing = (short.clone()).flat_map(|partition| rules.missing_replicas(partition));
     Some(TopicProblem::UnderMinIsr {
         min_isr: rules.min_isr_of(short.clone().next()?),
         missing: missing.map(|id| id.0).collect(),

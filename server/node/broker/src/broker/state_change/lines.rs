@@ -75,13 +75,11 @@ impl State<'_> {
 
     /// Whether its leader refuses writes with `acks=all`.
     fn is_below_min_isr(self) -> bool {
-        !self.is_offline() && self.partition.isr.len() < self.rules.min_isr_of(self.partition)
+        !self.is_offline() && self.rules.is_under_min_isr(self.partition)
     }
 
     fn is_under_replicated(self) -> bool {
-        let is_out =
-            |id: &BrokerId| !self.partition.isr.contains(id) && !self.rules.is_observer(*id);
-        self.partition.replicas.iter().any(is_out)
+        self.rules.missing_replicas(self.partition).next().is_some()
     }
 }
 
@@ -295,6 +293,18 @@ mod tests {
                 "__consumer_offsets: 50 of 50 partitions changed, 50 of them their leader; now 50 under-replicated"
             ]
         );
+    }
+
+    #[test]
+    fn a_replica_that_is_being_added_makes_no_partition_under_replicated() {
+        let image = image(&[("t".into(), 1)], FAILED_OVER);
+        let topic = image.topic("t").unwrap();
+        let rules = &TopicRules::of(&image, topic, &DEFAULTS);
+        let mut moving = PartitionImage::clone(&topic.partitions[0]);
+        moving.adding_replicas = vec![BrokerId(2)];
+        let partitions = [&*topic.partitions[0], &moving];
+        let found = partitions.map(|partition| State { partition, rules }.is_under_replicated());
+        assert_eq!(found, [true, false]);
     }
 
     #[test]

@@ -8,7 +8,16 @@ import sys
 import time
 from typing import Any
 
-from confluent_kafka import OFFSET_END, Consumer, KafkaException, Message, Producer, TopicCollection, TopicPartition
+from confluent_kafka import (
+    OFFSET_END,
+    Consumer,
+    ConsumerGroupTopicPartitions,
+    KafkaException,
+    Message,
+    Producer,
+    TopicCollection,
+    TopicPartition,
+)
 from confluent_kafka.admin import AdminClient, NewTopic
 
 BOOTSTRAP, ROLE, NAME, *SETTINGS = sys.argv[1:]
@@ -99,6 +108,21 @@ def one_short() -> None:
         if count == 1:
             keep_polling(reader)
         reader.close()
+
+
+def rewound() -> None:
+    """Moves the offset back to read the only record again."""
+    fill(1)
+    reader = member()
+    reader.commit(read(reader, 1), asynchronous=False)
+    reader.close()
+    admin = AdminClient(COMMON)
+    start = ConsumerGroupTopicPartitions(NAME, [TopicPartition(NAME, 0, 0)])
+    admin.alter_consumer_group_offsets([start])[NAME].result()
+    reader = member()
+    read(reader, 1)
+    reader.close()
+    print("ready")
 
 
 def one_by_one() -> None:

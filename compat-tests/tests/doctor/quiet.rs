@@ -105,6 +105,19 @@ fn healthy_clients_with_one_id_get_facts_and_no_finding() {
     });
 }
 
+#[test]
+fn a_commit_that_was_moved_back_is_not_one_short() {
+    with_doctor(&ClusterOptions::new(), |cluster, doctor| {
+        start(cluster, "rewound").wait_for_output("ready");
+        let diagnosis = doctor.with(&["--group", "rewound"]).ask();
+        let said = format!("{diagnosis:?}");
+        assert!(
+            said.contains("rewound") && !said.contains("last record of"),
+            "{said}"
+        );
+    });
+}
+
 /// Waits until the facts about `topic` have `text` exactly so often.
 pub(crate) fn wait_for_facts(doctor: &Doctor, topic: &str, text: &str, times: usize) {
     until(&format!("{times} facts with {text:?}"), || {

@@ -68,7 +68,7 @@ impl CommitSamples {
             });
             if new.offset != latest {
                 moves.samples.record(new.offset, now_ms);
-                moves.step = new.offset.saturating_sub(latest).max(0);
+                moves.step = new.offset.saturating_sub(latest);
             }
             moves.committed_at_ms = now_ms;
         }

@@ -114,7 +114,9 @@ fn stalled(cluster: &Cluster<'_>, lag: &Lag<'_>, stall: Stall) -> Finding {
 fn one_short(cluster: &Cluster<'_>, lag: &Lag<'_>) -> Option<Finding> {
     let commit = lag
         .commit
-        .filter(|commit| lag.waiting() == 1 && commit.offset == lag.log.end - 1)?;
+        .filter(|commit| lag.waiting() == 1 && commit.offset == lag.log.end - 1)
+        // Whoever has moved the offset back wants the record again.
+        .filter(|commit| commit.step >= 0)?;
     let cursors = cluster
         .topic(lag.topic)
         .cursors_in(commit.partition)

@@ -154,3 +154,30 @@ impl Deadline {
         Ok(None)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Attempts a write whose leader's disk is full for the first so many seconds.
+    async fn write_after(seconds: u64) -> Result<(), ApiError> {
+        let (mut deadline, began) = (Deadline::begin(), clock::now());
+        let write = async || match began.elapsed() < Duration::from_secs(seconds) {
+            true => Err(Failure::Storage("the disk is full".to_owned())),
+            false => Ok(()),
+        };
+        while deadline.attempt(write()).await?.is_none() {}
+        Ok(())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_waits_for_a_full_leader_to_hand_over_but_not_for_room() {
+        assert!(write_after(4).await.is_ok());
+        let error = write_after(6).await.unwrap_err();
+        assert!(
+            error
+                .message
+                .ends_with("cannot be written: the disk is full")
+        );
+    }
+}

@@ -69,12 +69,26 @@ fn the_name_of_a_kafka_script_is_a_command() {
     ] {
         let [of_script, own] =
             [script, command].map(|name| printed(&format!("{name} --help")).unwrap());
-        assert_eq!(of_script.lines().next(), own.lines().next());
+        assert_eq!(without_connection(&of_script), without_connection(&own));
         assert!(
             !of_script.contains("HIGHWATER_BOOTSTRAP_SERVER"),
             "{of_script}"
         );
     }
+}
+
+/// The lines of a help text, apart from the usage and the two options that a script's name takes as Kafka's does.
+fn without_connection(help: &str) -> Vec<&str> {
+    let mut is_left_out = false;
+    let lines = help.lines().filter(|line| {
+        let is_description = line.starts_with("          ");
+        if !is_description {
+            let words = ["Usage:", "--bootstrap-server <", "--command-config <"];
+            is_left_out = words.iter().any(|word| line.contains(word));
+        }
+        !is_left_out
+    });
+    lines.collect()
 }
 
 #[test]

@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
-use compat_tests::process::eventually;
+use compat_tests::own_tools;
+use compat_tests::process::{eventually, until};
 use compat_tests::raw::{code, s};
 use kafka_protocol::messages::FindCoordinatorRequest;
 use rustix::fs::{Mode, OFlags, open};
 
-use crate::support::{elect, epochs_of_batches, produce_all, set_topic_config};
+use crate::support::{elect, epochs_of_batches, produce_all, set_topic_config, sizes_on_disk};
 
 const ALL: [i32; 3] = [1, 2, 3];
 const RECORDS: i64 = 10;
@@ -435,5 +436,40 @@ fn an_active_controller_that_restarts_at_once_does_not_wait_for_its_old_session(
         cluster.kill(active).unwrap();
         cluster.start_again(active).unwrap();
         assert_all_have_the_records(cluster, "t");
+    });
+}
+
+#[test]
+fn commits_do_not_wait_for_a_follower_that_comes_back_behind() {
+    let options = options()
+        .set("replica.lag.time.max.ms", 3_600_000)
+        .set("replica.fetch.max.bytes", 1);
+    for_highwater_cluster(&options, |cluster| {
+        create_with_records(cluster, "slow", &ALL);
+        set_topic_config(
+            cluster,
+            "slow",
+            "follower.replication.throttled.replicas",
+            "*",
+        );
+        let throttle = format!(
+            "--bootstrap-server {} --alter --broker 3 --add-config follower.replication.throttled.rate=1",
+            cluster.bootstrap()
+        );
+        let set = own_tools::run("configs", &Vec::from_iter(throttle.split(' ')), b"").unwrap();
+        assert_eq!(set.status, 0, "{set:?}");
+        let size_in_sync = sizes_on_disk(cluster, 3, "slow");
+
+        cluster.stop(3).unwrap();
+        let mut leader = cluster.connect(1).unwrap();
+        for _ in 0..100 {
+            produce_all(&mut leader, "slow", "missed");
+        }
+        cluster.start_again(3).unwrap();
+        until("the follower copies again", || {
+            sizes_on_disk(cluster, 3, "slow") > size_in_sync
+        });
+        produce_all(&mut leader, "slow", "committed without it");
+        cluster.wait_for_leader_and_isr("slow", 0, 1, &[1, 2]);
     });
 }

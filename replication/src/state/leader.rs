@@ -208,10 +208,17 @@ impl LeaderState {
             });
         }
         let registration = moment.brokers.standing(fetch.replica);
-        let progress = self
+        let is_member = self.isr.is_maximal_member(fetch.replica);
+        let known = self
             .follower_mut(fetch.replica)
             .ok_or(FollowerFetchRefusal::NotAReplica(fetch.replica))?;
+        let mut progress = *known;
+        if !is_member && !progress.is_isr_eligible(registration) {
+            // Its broker was away. That it had caught up before must not make commits wait while it copies what it missed.
+            (progress.last_fetch_ms, progress.last_caught_up_ms) = (None, None);
+        }
         let moved = progress.on_fetch(fetch, read_log_end_offset, moment.now_ms, registration)?;
+        *known = progress;
         let proposal = may_join
             .then(|| self.maybe_expand_isr(fetch.replica, log, moment))
             .flatten();

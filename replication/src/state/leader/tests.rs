@@ -253,6 +253,30 @@ fn a_fenced_or_stopping_replica_outside_of_the_isr_is_not_waited_for() {
 }
 
 #[test]
+fn a_replica_that_returns_behind_is_waited_for_only_once_it_has_caught_up_again() {
+    for (has_restarted, broker_epoch) in [(true, 21), (false, 20)] {
+        let mut leading = Leading::new(&[B1, B2], 1, offsets(0, 5));
+        leading.fetch(B2, 5);
+        leading.standings[1].1.is_active = false;
+        let _ = leading.told(1, 2, &[B1]);
+        leading.append(100);
+        if !has_restarted {
+            leading.fetch(B2, 5);
+        }
+        leading.standings[1].1 = active(broker_epoch);
+        leading.fetch_as(B2, 5, broker_epoch);
+        leading.append(1);
+        assert_eq!(leading.high_watermark(), 106);
+
+        // It has what the leader had at its last fetch.
+        assert_eq!(leading.fetch_as(B2, 105, broker_epoch), None);
+        leading.append(1);
+        assert_eq!(leading.high_watermark(), 106);
+        assert!(leading.fetch_as(B2, 106, broker_epoch).is_some());
+    }
+}
+
+#[test]
 fn a_new_leader_waits_for_the_first_fetch_of_every_member() {
     let mut leading = Leading::new(&[B1, B3], 2, offsets(3, 5));
     assert_eq!(leading.high_watermark(), 3);

@@ -33,6 +33,13 @@ def test_the_python_examples_pass(pytester, page, tests):
     pytester.runpytest_subprocess("--strict-markers", timeout=4 * PATIENCE_S).assert_outcomes(passed=tests)
 
 
+def test_the_first_examples_end_as_the_page_says(pytester):
+    section = PAGE.read_text().split("## Three example tests")[1].split("\n## ")[0]
+    [passed] = re.findall(r"`(\d+) passed`", section)
+    pytester.makepyfile("\n\n".join(re.findall(r"```python\n(.*?)```", section, re.DOTALL)))
+    pytester.runpytest_subprocess(timeout=4 * PATIENCE_S).assert_outcomes(passed=int(passed))
+
+
 def test_the_front_pages_example_passes_without_the_wheel(tmp_path):
     [command] = re.findall(r"`(HIGHWATER_BIN=.*?)`", FRONT_PAGE.read_text())
     (tmp_path / "test_orders.py").write_text(blocks(FRONT_PAGE, "python")[0])

@@ -123,6 +123,20 @@ fn leaders_move_and_held_followers_stay_out() {
 }
 
 #[test]
+fn held_followers_lack_the_next_record_and_a_kill_waits_for_their_unclean_election() {
+    let cluster = cluster("t:1:3:unclean.leader.election.enable=true");
+    cluster.move_leader("t", 0, Some(1)).unwrap();
+    assert_eq!(write(&cluster, "t"), 0);
+    for follower in [2, 3] {
+        cluster.hold_follower("t", 0, follower).unwrap();
+    }
+    assert_eq!(write(&cluster, "t"), 1);
+    cluster.kill_broker(1).unwrap();
+    assert!(matches!(first_of(&cluster, "t").leader, Some(2 | 3)));
+    assert_eq!(write(&cluster, "t"), 1);
+}
+
+#[test]
 fn requests_meet_their_faults_in_order_and_are_logged() {
     let cluster = cluster("t");
     let produce = || Requests::of("Produce").topic("t").partition(0);

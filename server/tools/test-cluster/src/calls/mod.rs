@@ -12,6 +12,7 @@ mod upkeep;
 use std::sync::Arc;
 
 pub use brokers::Peer;
+use highwater_controller::replication_defaults;
 use highwater_replication::cluster::{
     ClusterImage, PartitionImage, ReplicationDefaults, TopicImage, TopicRules,
 };
@@ -23,6 +24,7 @@ pub(crate) use upkeep::Upkeep;
 use self::partitions::leader_of;
 use crate::cluster::{Cluster, until};
 use crate::error::{CallError, Result};
+use crate::plan::CONTROLLER;
 
 impl Cluster {
     pub(crate) fn check_broker(&self, field: &str, id: i32) -> Result {
@@ -36,9 +38,36 @@ impl Cluster {
         Err(CallError::invalid(field, reason))
     }
 
+    /// Whether a partition is without a leader only until its live replicas have told the controller their log ends.
+    fn is_unclean_election_due(&self, image: &ClusterImage) -> bool {
+        let Ok(controller) = self.controller() else {
+            return false;
+        };
+        let defaults = replication_defaults(&controller.broker.config.current());
+        let can_report = |id: &BrokerId| {
+            self.serving(id.0).is_ok() && !self.network.links().is_obstructed(id.0, CONTROLLER)
+        };
+        image.topics().any(|topic| {
+            let mut offline = topic
+                .partitions
+                .iter()
+                .filter(|partition| partition.leader.is_none());
+            offline.any(|partition| {
+                let rules = TopicRules::of(image, topic, &defaults);
+                let mut live = partition.replicas.iter().filter(|id| image.is_active(**id));
+                rules.unclean_leader_election
+                    && live.clone().any(|id| !rules.is_observer(*id))
+                    && live.all(can_report)
+            })
+        })
+    }
+
     /// Waits until the leaders that were elected since `before` serve all their records. A new leader begins with the
     /// high watermark that it had as a follower, so a consumer would find the end of the partition too early.
     async fn until_taken_over(&self, before: &ClusterImage) -> Result {
+        let lacking = "the controller has not held an unclean election";
+        self.until_decided(lacking, |image| !self.is_unclean_election_due(image))
+            .await?;
         let image = self.image()?;
         for topic in image.topics() {
             for (index, partition) in (0..).zip(&topic.partitions) {

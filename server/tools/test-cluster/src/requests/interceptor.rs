@@ -1,6 +1,7 @@
 //! A request handler in front of the broker's own, which logs requests and applies faults to them. It runs after TLS
 //! decryption and SASL authentication, so it works with both.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use kafka_protocol::messages::ApiKey;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use super::faults::Hold;
 use super::log::Entry;
 use super::message::Struct;
 use super::refusal::{Target, is_refusal, merge, overwrite};
@@ -25,6 +27,8 @@ use crate::plan::{FOR_BROKERS, FOR_CLIENTS, NODE_PRINCIPAL};
 
 /// Closes a connection as the broker does when that is the only way to tell a client of a failure.
 const DISCONNECT: Reply = Reply::Close(CloseReason::FailedWithoutResponse);
+/// What a held follower gets for its partition.
+const HELD: ResponseError = ResponseError::NotLeaderOrFollower;
 
 pub(crate) struct Interceptor {
     broker: Arc<Broker>,
@@ -288,37 +292,30 @@ impl Interceptor {
         })
     }
 
-    /// Handles a request on the inter-broker listener. In a follower's Fetch, rejects the partitions for which that
-    /// follower is held.
+    /// Handles a request on the inter-broker listener.
     fn of_broker(&self, ctx: &mut RequestContext, frame: Bytes) -> Dispatched {
+        if !frame.starts_with(&(ApiKey::Fetch as i16).to_be_bytes()) {
+            return self.broker.handle(ctx, frame);
+        }
+        let faults = Arc::clone(&self.faults);
+        // A fetch may already be waiting for records when its follower is held.
+        map_response(self.of_follower(ctx, frame.clone()), move |response| {
+            without_held(&faults, &frame, &response).unwrap_or(response)
+        })
+    }
+
+    /// Rejects the partitions of a Fetch for which its follower is held.
+    fn of_follower(&self, ctx: &mut RequestContext, frame: Bytes) -> Dispatched {
         // The lock is kept until the leader has noted the fetch offset, so that no fetch advances a follower's position
         // once its hold is set.
         let holds = self.faults.holds.read();
-        let is_fetch = frame.starts_with(&(ApiKey::Fetch as i16).to_be_bytes());
-        let Some(mut request) = (is_fetch && !holds.is_empty())
-            .then(|| Request::read(&frame))
-            .flatten()
-        else {
+        let Some(mut request) = (!holds.is_empty()).then(|| Request::read(&frame)).flatten() else {
             return self.broker.handle(ctx, frame);
         };
         request.leave_header_in(ctx);
-        let sender = ctx.client_id.as_deref().and_then(|id| {
-            id.strip_prefix("broker-")?
-                .split_once("-fetcher")?
-                .0
-                .parse()
-                .ok()
-        });
         let mut all: Option<Failure> = None;
-        for (topic, partition, _) in holds.iter().filter(|hold| Some(hold.2) == sender) {
-            let target = Target {
-                name: "",
-                id: Some(topic.0.into_bytes()),
-                partition: Some(*partition),
-            };
-            let Some(mut failure) =
-                request.fail(Some(&target), ResponseError::NotLeaderOrFollower.code())
-            else {
+        for target in held_partitions(&holds, &request) {
+            let Some(mut failure) = request.fail(Some(&target), HELD.code()) else {
                 continue;
             };
             if let Some(before) = all.take() {
@@ -366,6 +363,30 @@ impl RequestHandler for Interceptor {
     fn weight(&self, frame: &[u8], limit: usize) -> usize {
         self.broker.weight(frame, limit)
     }
+}
+
+/// The partitions in which the sender of `fetch` is held.
+fn held_partitions(holds: &BTreeSet<Hold>, fetch: &Request) -> Vec<Target<'static>> {
+    let sender = fetch.client_id.as_deref().and_then(|id| {
+        let (broker, _) = id.strip_prefix("broker-")?.split_once("-fetcher")?;
+        broker.parse().ok()
+    });
+    let of_sender = holds.iter().filter(|hold| Some(hold.2) == sender);
+    Vec::from_iter(of_sender.map(|(topic, partition, _)| Target {
+        name: "",
+        id: Some(topic.0.into_bytes()),
+        partition: Some(*partition),
+    }))
+}
+
+/// The response to a follower's `fetch` with an error for each partition in which it is held; `None` if there is none.
+fn without_held(faults: &Faults, fetch: &Bytes, response: &ResponseBody) -> Option<ResponseBody> {
+    let holds = Some(faults.holds.read().clone()).filter(|holds| !holds.is_empty())?;
+    let fetch = Request::read(fetch)?;
+    let held = Some(held_partitions(&holds, &fetch)).filter(|held| !held.is_empty())?;
+    let exchange = fetch.exchange;
+    let fail = |response, target| exchange.fail_in(response, target, HELD.code());
+    Some(exchange.encode(&held.iter().fold(exchange.decode(response)?, fail)))
 }
 
 /// Lets the doctor see an injected error that clients retry in silence. It names the error only if it lasts.

@@ -14,7 +14,7 @@ use kafka_protocol::messages::ApiKey;
 use kafka_protocol::protocol::StrBytes;
 
 use super::message::{Struct, Value};
-use super::refusal::{Refusal, Target, has_errors_by_topic};
+use super::refusal::{Refusal, Target, has_errors_by_topic, overwrite};
 
 const MAX_LOGGED_TEXT_BYTES: usize = 255;
 const MAX_LOGGED_TOPICS: usize = 16;
@@ -60,6 +60,20 @@ impl Exchange {
         }
         let body = frame.slice_ref(reader.remaining());
         Struct::decode(self.api.response(), self.encoding, &body).ok()
+    }
+
+    /// Gives the error `code` to what the response says about `target`, if anything.
+    pub(super) fn fail_in(self, response: Struct, target: &Target<'_>, code: i16) -> Struct {
+        let Some(part) = target.part_of(&response) else {
+            return response;
+        };
+        let refusal = Refusal {
+            encoding: self.encoding,
+            code,
+            is_of_whole: false,
+        };
+        let refused = refusal.answer(self.api.response(), &part);
+        overwrite(response, Some(target), refused)
     }
 }
 

@@ -82,7 +82,8 @@ fn no_controller(reports: &[Report]) -> Option<Finding> {
             "all clients".to_owned(),
             format!("The brokers {NO_CONTROLLER}"),
             format!(
-                "Start {controllers} until more than half of them run, and check that the brokers reach them."
+                "Start {controllers} until more than half of them run, and check that the brokers reach them. If \
+                 most of them have lost their disks, see `highwater recover-metadata --help`."
             ),
         )
     } else {

@@ -110,7 +110,8 @@ impl<'a> Rates<'a> {
                 let key = rate.key;
                 if self.is_foreign(id, &rate) {
                     warn(&format!(
-                        "Broker {id} keeps its {key}, which applies in place of --throttle."
+                        "Broker {id} keeps its {key}, which applies in place of --throttle. To remove it: highwater \
+                         configs --bootstrap-server HOST:PORT --alter --broker {id} --delete-config {key}"
                     ));
                     continue;
                 }

@@ -1,6 +1,6 @@
-"""For the benchmark: how long records are delayed when their leader ends, with the client's default timers.
+"""For the benchmark: how long records are delayed when their leader ends or hangs.
 
-    fail_over.py SERVERS TOPIC PARTITION LEADER_PID SIGNAL_NUMBER PHASE
+    fail_over.py SERVERS TOPIC GROUP PARTITION LEADER_PID SIGNAL_NUMBER PHASE [KEY=VALUE...]
 
 librdkafka looks for missing leaders once a second. PHASE, from 0 to 1, is when in that second the signal is sent.
 Prints the longest delays in milliseconds, as JSON pairs of a name and a value.
@@ -10,9 +10,9 @@ import json
 import math
 import os
 import select
+import signal
 import sys
 import time
-import uuid
 from collections.abc import Callable
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
@@ -24,19 +24,17 @@ SETTLING_SECONDS = 3
 SECONDS_AFTER_RECOVERY = 2
 SMALL_BACKLOG = 3
 POLL_SECONDS = 0.002
-PATIENCE_SECONDS = 120
+PATIENCE_SECONDS = 180
 
 
 class Stream:
     """Numbered records on their way from a producer to a consumer in a group."""
 
-    def __init__(self, servers: str, topic: str, partition: int) -> None:
+    def __init__(self, settings: dict[str, str], topic: str, group: str, partition: int) -> None:
         self.topic = topic
         self.partition = partition
-        self.producer = Producer({"bootstrap.servers": servers})
-        self.consumer = Consumer(
-            {"bootstrap.servers": servers, "group.id": str(uuid.uuid4()), "auto.offset.reset": "earliest"}
-        )
+        self.producer = Producer({**settings})
+        self.consumer = Consumer({**settings, "group.id": group, "auto.offset.reset": "earliest"})
         self.created_at = time.monotonic()
         self.sent_at: list[float] = []
         self.acknowledged_at: dict[int, float] = {}
@@ -96,12 +94,13 @@ def has_ended(process_fd: int) -> bool:
 
 
 def main() -> None:
-    servers, topic = sys.argv[1:3]
-    partition, leader_pid, signal_number = map(int, sys.argv[3:6])
-    phase = float(sys.argv[6])
+    servers, topic, group = sys.argv[1:4]
+    partition, leader_pid, signal_number = map(int, sys.argv[4:7])
+    phase = float(sys.argv[7])
+    settings = {"bootstrap.servers": servers, **dict(pair.split("=", 1) for pair in sys.argv[8:])}
     leader = os.pidfd_open(leader_pid)
 
-    stream = Stream(servers, topic, partition)
+    stream = Stream(settings, topic, group, partition)
     stream.run_until_delivered(range(1))
     stream.run_for(SETTLING_SECONDS)
     # A broker that has just started may fall behind, which is not to count as failover.
@@ -111,7 +110,8 @@ def main() -> None:
 
     first_under_way = stream.delivered()
     os.kill(leader_pid, signal_number)
-    stream.run_until("the leader has ended", lambda: has_ended(leader))
+    if signal_number != signal.SIGSTOP:
+        stream.run_until("the leader has ended", lambda: has_ended(leader))
     stream.run_until_delivered(range(first_under_way, len(stream.sent_at) + 1))
     stream.run_for(SECONDS_AFTER_RECOVERY)
     affected = range(first_under_way, len(stream.sent_at))

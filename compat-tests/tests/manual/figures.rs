@@ -78,24 +78,21 @@ fn application_cpu() -> String {
     format!("{:.0} % less CPU", 100.0 * (1.0 - java.max(librdkafka)))
 }
 
-fn application_rates() -> String {
-    let table = Section::of(BENCHMARKS, "An application");
-    let [java, librdkafka] = APPLICATIONS.map(|name| table.ratio(name, 3));
-    format!(
-        "below 50 ms is {java:.0} times Kafka's with the Java client, and {librdkafka:.0} times with librdkafka"
-    )
-}
-
 fn failover() -> String {
     let table = Section::of(BENCHMARKS, "Failover");
-    let seconds = |column| table.value("`client-fail-over`", 3, column) / 1000.0;
-    let (ours, kafka) = (seconds(HIGHWATER), seconds(KAFKA));
-    format!("consumer {ours:.1} s late, and with Kafka {kafka:.0} s")
+    let seconds = |below| {
+        [HIGHWATER, KAFKA].map(|column| table.value("`client-fail-over`", below, column) / 1000.0)
+    };
+    let ([ours, kafka], [ours_as_controller, kafka_as_controller]) = (seconds(3), seconds(5));
+    format!(
+        "consumer {ours:.1} s late, and with Kafka {kafka:.0} s; if that broker was also the active controller, \
+         {ours_as_controller:.1} s and {kafka_as_controller:.0} s"
+    )
 }
 
 #[test]
 fn the_readme_has_only_performance_figures_that_were_measured() {
-    let claims = [application_cpu(), application_rates(), failover()];
+    let claims = [application_cpu(), failover()];
     let Section(mut text) = Section::of("README.md", "Performance");
     assert_has(&text, &claims);
 

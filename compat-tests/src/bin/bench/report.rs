@@ -57,6 +57,14 @@ impl Rounds {
         self.median().filter(|median| *median > 0.0)
     }
 
+    /// Whether the ranges share a value. Two single rounds have none to share.
+    fn overlaps(&self, other: &Self) -> bool {
+        let reaches = |low: &Self, high: &Self| {
+            (low.0.last().zip(high.0.first())).is_some_and(|(most, least)| most >= least)
+        };
+        self.0.len().max(other.0.len()) > 1 && reaches(self, other) && reaches(other, self)
+    }
+
     fn text(&self) -> String {
         let median = number(self.median());
         let [least, most] = [self.0.first(), self.0.last()].map(|v| number(v.copied()));
@@ -216,6 +224,9 @@ impl Report {
 
     fn line(&self, work: &str, section: &Section, row: &Row) -> Line {
         let ratio_to = |other: &Rounds| {
+            if row.highwater.overlaps(other) {
+                return "overlap".to_owned();
+            }
             let both = row.highwater.median().zip(other.as_base());
             number(both.map(|(ours, theirs)| ours / theirs))
         };
@@ -348,6 +359,16 @@ mod tests {
         report.push(section);
         let line = "| a | p99, µs | 200 (100–900) | 4,000 | 0.050 | 80.0 | 2.50 | ratio ≤ 0.1; ≥ 201; ≤ 2 × floor | met; not met; not met |";
         assert_eq!(report.table(None, true).lines().nth(2), Some(line));
+    }
+
+    #[test]
+    fn ranges_that_overlap_give_no_ratio() {
+        for (theirs, ratio) in [([3.0, 5.0], "| overlap |"), ([3.5, 4.5], "| 0.500 |")] {
+            let mut report = Report::on(2);
+            report.push(section("a", &[], &[1.0, 3.0], &theirs));
+            let table = report.table(None, true);
+            assert!(table.contains(ratio), "{table}");
+        }
     }
 
     #[test]

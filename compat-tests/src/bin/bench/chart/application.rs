@@ -36,7 +36,7 @@ fn columns() -> [Column; 4] {
         at_equal_rate(CPU, "Broker CPU / record", " µs"),
         Column {
             figure: HIGHEST_RATE,
-            heading: "Highest rate",
+            heading: "Highest rate for 3 s",
             explanation: format!("with a p99 below {LIMIT_MS} ms"),
             unit: "/s",
         },

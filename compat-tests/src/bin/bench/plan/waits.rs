@@ -21,6 +21,7 @@ pub(super) fn all() -> Vec<Workload> {
                 1800.0,
                 Unit,
             )),
+        workload("client-hang", OwnCluster, client_waits::hang),
         workload(
             "client-idle",
             WithoutRebalanceDelay,

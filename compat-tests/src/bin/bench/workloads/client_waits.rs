@@ -1,12 +1,13 @@
-//! How long an application waits that uses confluent-kafka with its default timers.
+//! How long an application waits that uses confluent-kafka.
 
 use std::process::Command;
 
 use anyhow::{Context, Result};
 use compat_tests::cache::run;
 use compat_tests::cluster::Cluster;
-use kafka_protocol::messages::{ElectLeadersRequest, MetadataRequest};
+use kafka_protocol::messages::{ElectLeadersRequest, FindCoordinatorRequest, MetadataRequest};
 use rustix::process::Signal;
+use uuid::Uuid;
 
 use super::clusters::Victim;
 use crate::broker::{Bench, wait_until};
@@ -24,33 +25,97 @@ const FAULTS: [(&str, Signal, Victim); 3] = [
     ),
 ];
 
+/// The name of a case, whether the leader also coordinates the group, and the clients' settings.
+const HANGS: [(&str, bool, &[&str]); 3] = [
+    ("SIGSTOP", false, &[]),
+    ("SIGSTOP of the coordinator", true, &[]),
+    (
+        "that, with socket.timeout.ms=5000",
+        true,
+        &["socket.timeout.ms=5000"],
+    ),
+];
+
 /// The longest delay of a record for each way in which its leader ends.
 pub(crate) fn fail_over(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
-    for (fault, signal, victim) in FAULTS {
-        let topic = bench.create_topic(3, &[])?;
-        let cluster = bench.cluster()?;
-        let leader = victim.node_in(cluster)?;
-        let partition = leader - 1;
-        let pid = cluster.node(leader)?.id().context("the leader has ended")?;
-        let mut client = librdkafka::script("fail_over.py")?;
-        client.args([
-            cluster.bootstrap(),
-            topic.name,
-            partition.to_string(),
-            pid.to_string(),
-            signal.as_raw().to_string(),
-            settings.phase.to_string(),
-        ]);
-        for (name, ms) in printed_times(&mut client)? {
-            figures.push(figure(format!("{name} after {fault}"), "ms", ms));
-        }
-        // The process has ended, but the harness has yet to collect it.
-        cluster.kill(leader)?;
-        cluster.start_again(leader)?;
-        restore_leaders(cluster, leader)?;
+    for (name, signal, victim) in FAULTS {
+        let fault = Fault {
+            name,
+            signal,
+            leader: victim.node_in(bench.cluster()?)?,
+            group: Uuid::new_v4().to_string(),
+            client_settings: &[],
+        };
+        figures.extend(delays(bench, settings, &fault)?);
     }
     Ok(figures)
+}
+
+/// The longest delay of a record if its leader stops answering, but keeps its connections.
+pub(crate) fn hang(bench: &mut Bench, settings: &Settings) -> Result<Vec<Figure>> {
+    let mut figures = Vec::new();
+    for (name, is_coordinator, client_settings) in HANGS {
+        let cluster = bench.cluster()?;
+        let leader = Victim::StandbyController.node_in(cluster)?;
+        let fault = Fault {
+            name,
+            signal: Signal::STOP,
+            leader,
+            group: new_group(cluster, |coordinator| {
+                (coordinator == leader) == is_coordinator
+            })?,
+            client_settings,
+        };
+        figures.extend(delays(bench, settings, &fault)?);
+    }
+    Ok(figures)
+}
+
+/// A signal for the leader of the partition that a producer and a group use.
+struct Fault {
+    name: &'static str,
+    signal: Signal,
+    leader: i32,
+    group: String,
+    client_settings: &'static [&'static str],
+}
+
+fn delays(bench: &mut Bench, settings: &Settings, fault: &Fault) -> Result<Vec<Figure>> {
+    let topic = bench.create_topic(3, &[])?;
+    let (cluster, leader) = (bench.cluster()?, fault.leader);
+    let partition = leader - 1;
+    let pid = cluster.node(leader)?.id().context("the leader has ended")?;
+    let mut client = librdkafka::script("fail_over.py")?;
+    client.args([
+        cluster.bootstrap(),
+        topic.name,
+        fault.group.clone(),
+        partition.to_string(),
+        pid.to_string(),
+        fault.signal.as_raw().to_string(),
+        settings.phase.to_string(),
+    ]);
+    let times = printed_times(client.args(fault.client_settings))?.into_iter();
+    // A process that has ended is yet to be collected by the harness.
+    cluster.kill(leader)?;
+    cluster.start_again(leader)?;
+    restore_leaders(cluster, leader)?;
+    let delay = |(name, ms)| figure(format!("{name} after {}", fault.name), "ms", ms);
+    Ok(times.map(delay).collect())
+}
+
+/// The id of an unused group whose coordinator `is_wanted`.
+fn new_group(cluster: &Cluster, is_wanted: impl Fn(i32) -> bool) -> Result<String> {
+    let mut connection = cluster.connect(1)?;
+    let mut group = String::new();
+    wait_until("a group has the wanted coordinator", || {
+        group = Uuid::new_v4().to_string();
+        let request = FindCoordinatorRequest::default().with_key(group.clone().into());
+        let found = connection.call(3, &request)?;
+        Ok(found.error_code == 0 && is_wanted(found.node_id.0))
+    })?;
+    Ok(group)
 }
 
 /// Without this, a node that was restarted would not be a group's coordinator when it ends the next time.

@@ -118,6 +118,20 @@ fn the_tutorial_can_be_pasted_twice_in_one_folder() {
 }
 
 #[test]
+fn every_page_with_commands_shows_a_result() {
+    // These have tables, a sentence that the Python package's tests check, and a transcript.
+    let in_other_form = ["docs/benchmarks.md", "docs/test-cluster.md", "README.md"];
+    let mut pages = pages();
+    pages.retain(|page| {
+        let text = read(page);
+        let blocks = Vec::from_iter(page::blocks(&text));
+        !blocks.is_empty() && blocks.iter().all(|block| block.shown.is_none())
+    });
+    pages.sort_by_key(|page| in_other_form.iter().position(|other| other == page));
+    assert_eq!(pages, in_other_form);
+}
+
+#[test]
 fn every_note_is_about_an_example() {
     let not_run = NOT_RUN.iter().map(|(page, start, _)| (page, start));
     let prepared = PREPARED.iter().map(|(page, start, _)| (page, start));

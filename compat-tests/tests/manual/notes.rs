@@ -117,7 +117,7 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
 
     ("docs/metrics.md", "curl ", After("highwater --override http.listeners=127.0.0.1:9644")),
 
-    ("docs/operations.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --alter --topic ", After("
+    ("docs/operations.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --alter --topic orders --add-config ", After("
         highwater cluster --brokers 3 --override offsets.topic.replication.factor=1
         echo hello | kcat -b 127.0.0.1:9092 -t orders -P
         kcat -b 127.0.0.1:9092 -G billing orders -o beginning -e")),

@@ -116,6 +116,11 @@ impl LeaderState {
             return LeaderEffects::default();
         }
         self.partition_epoch = leadership.partition_epoch;
+        for (broker, progress) in &mut self.followers {
+            if self.isr.is_maximal_member(*broker) && !leadership.isr.contains(broker) {
+                progress.forget_times();
+            }
+        }
         // A pending proposal is dropped. It names an older partition epoch, so it is either part of
         // this ISR or can never be applied.
         self.isr = IsrState::committed_as(leadership.isr.clone());
@@ -214,8 +219,8 @@ impl LeaderState {
             .ok_or(FollowerFetchRefusal::NotAReplica(fetch.replica))?;
         let mut progress = *known;
         if !is_member && !progress.is_isr_eligible(registration) {
-            // Its broker was away. That it had caught up before must not make commits wait while it copies what it missed.
-            (progress.last_fetch_ms, progress.last_caught_up_ms) = (None, None);
+            // A broker that stops goes on fetching after it has left the ISR.
+            progress.forget_times();
         }
         let moved = progress.on_fetch(fetch, read_log_end_offset, moment.now_ms, registration)?;
         *known = progress;

@@ -90,6 +90,12 @@ impl ReplicaProgress {
         };
     }
 
+    /// For a follower outside the ISR whose broker goes away or has been away. If it still counted as caught up, the high
+    /// watermark would wait while it copies all that it has missed.
+    pub(super) fn forget_times(&mut self) {
+        (self.last_fetch_ms, self.last_caught_up_ms) = (None, None);
+    }
+
     /// Records a fetch: the follower's offsets, and when it was last caught up.
     /// `leader_log_end_offset` is sampled before the leader reads for this fetch. Returns whether
     /// the follower's log end offset changed.

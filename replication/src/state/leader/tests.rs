@@ -259,10 +259,11 @@ fn a_replica_that_returns_behind_is_waited_for_only_once_it_has_caught_up_again(
         leading.fetch(B2, 5);
         leading.standings[1].1.is_active = false;
         let _ = leading.told(1, 2, &[B1]);
-        leading.append(100);
-        if !has_restarted {
+        if has_restarted {
+            // Its last fetch, in its controlled shutdown.
             leading.fetch(B2, 5);
         }
+        leading.append(100);
         leading.standings[1].1 = active(broker_epoch);
         leading.fetch_as(B2, 5, broker_epoch);
         leading.append(1);

@@ -137,6 +137,33 @@ fn held_followers_lack_the_next_record_and_a_kill_waits_for_their_unclean_electi
 }
 
 #[test]
+fn a_kill_does_not_wait_for_an_election_among_failed_logs() {
+    let cluster = cluster("t:1:3:unclean.leader.election.enable=true");
+    cluster.move_leader("t", 0, Some(1)).unwrap();
+    for follower in [2, 3] {
+        cluster.hold_follower("t", 0, follower).unwrap();
+        std::fs::remove_dir_all(cluster.data_dir().join(format!("broker-{follower}/t-0"))).unwrap();
+    }
+    test_kit::wait::until("the followers' logs have failed", || {
+        let replicas = cluster.replicas(Some("t")).unwrap().remove(0).replicas;
+        let failed = replicas
+            .iter()
+            .filter(|replica| replica.state.contains("its log has failed"));
+        failed.count() == 2
+    });
+    cluster.kill_broker(1).unwrap();
+    assert_eq!(first_of(&cluster, "t").leader, None);
+}
+
+#[test]
+fn a_start_does_not_wait_for_an_observer_to_join_the_isr() {
+    let cluster = cluster("t:1:3:highwater.observer.replicas=3");
+    cluster.kill_broker(3).unwrap();
+    cluster.start_broker(3).unwrap();
+    assert_eq!(first_of(&cluster, "t").isr.len(), 2);
+}
+
+#[test]
 fn requests_meet_their_faults_in_order_and_are_logged() {
     let cluster = cluster("t");
     let produce = || Requests::of("Produce").topic("t").partition(0);

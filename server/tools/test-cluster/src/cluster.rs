@@ -13,9 +13,9 @@ use highwater_config::{
     ConfigNotice, INITIAL_RECORDS, INITIAL_SCHEMAS, InitialTopic, REGISTRY_LISTENERS,
 };
 use highwater_controller::Decision;
-use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::records::ProducerIdsRecord;
 use highwater_replication::cluster::topic_name::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
+use highwater_replication::cluster::{ClusterImage, ReplicationDefaults, TopicRules};
 use highwater_storage::BrokerId;
 use highwater_storage::log_manager::is_in_use;
 use parking_lot::Mutex;
@@ -450,12 +450,18 @@ impl Cluster {
     }
 
     /// Waits until the stopped brokers are fenced, the running brokers are unfenced, and every replica is in the ISR.
-    /// Skips brokers and replicas that an active fault prevents from recovering.
+    /// Skips observers, and the brokers and replicas that an active fault prevents from recovering.
     pub(crate) async fn until_recovered(&self) -> Result {
         let is_recovered = |image: &ClusterImage| {
             let (links, up) = (self.network.links(), self.reachable());
             let is_up = |id: BrokerId| up.iter().any(|node| node.id == id.0);
             let mut partitions = self.partitions(image).into_iter();
+            let is_observer = |topic: &str, id| {
+                image.topic(topic).is_some_and(|topic| {
+                    TopicRules::of(image, topic, &ReplicationDefaults::default())
+                        .is_observer(BrokerId(id))
+                })
+            };
             let is_unnoticed = |id: i32| {
                 self.broker_state(id) == BrokerState::Stopped
                     && image.is_active(BrokerId(id))
@@ -473,6 +479,7 @@ impl Cluster {
                     let is_kept_out = |id: &i32| {
                         !is_up(BrokerId(*id))
                             || partition.held.contains(id)
+                            || is_observer(&partition.topic, *id)
                             || links.is_obstructed(*id, leader)
                     };
                     partition

@@ -38,26 +38,35 @@ impl Cluster {
         Err(CallError::invalid(field, reason))
     }
 
-    /// Whether a partition is without a leader only until its live replicas have told the controller their log ends.
-    fn is_unclean_election_due(&self, image: &ClusterImage) -> bool {
+    /// Whether a partition that had a leader `before` lacks one only until its live replicas have told the controller
+    /// their log ends.
+    fn is_unclean_election_due(&self, before: &ClusterImage, image: &ClusterImage) -> bool {
         let Ok(controller) = self.controller() else {
             return false;
         };
         let defaults = replication_defaults(&controller.broker.config.current());
-        let can_report = |id: &BrokerId| {
-            self.serving(id.0).is_ok() && !self.network.links().is_obstructed(id.0, CONTROLLER)
+        let is_due = |topic: &TopicImage, index, partition: &PartitionImage| {
+            let rules = TopicRules::of(image, topic, &defaults);
+            let name = TopicPartition::new(Arc::clone(&topic.name), index);
+            let can_report = |id: &BrokerId| {
+                let log = self
+                    .serving(id.0)
+                    .ok()
+                    .and_then(|node| node.broker.replicas.logs().get(&name));
+                log.is_some_and(|log| log.failure().is_none())
+                    && !self.network.links().is_obstructed(id.0, CONTROLLER)
+            };
+            let mut live = partition.replicas.iter().filter(|id| image.is_active(**id));
+            rules.unclean_leader_election
+                && live.clone().any(|id| !rules.is_observer(*id))
+                && live.all(can_report)
         };
         image.topics().any(|topic| {
-            let mut offline = topic
-                .partitions
-                .iter()
-                .filter(|partition| partition.leader.is_none());
-            offline.any(|partition| {
-                let rules = TopicRules::of(image, topic, &defaults);
-                let mut live = partition.replicas.iter().filter(|id| image.is_active(**id));
-                rules.unclean_leader_election
-                    && live.clone().any(|id| !rules.is_observer(*id))
-                    && live.all(can_report)
+            (0..).zip(&topic.partitions).any(|(index, partition)| {
+                let old = before.partition(&topic.name, index);
+                partition.leader.is_none()
+                    && old.is_some_and(|old| old.leader.is_some())
+                    && is_due(topic, index, partition)
             })
         })
     }
@@ -66,8 +75,10 @@ impl Cluster {
     /// high watermark that it had as a follower, so a consumer would find the end of the partition too early.
     async fn until_taken_over(&self, before: &ClusterImage) -> Result {
         let lacking = "the controller has not held an unclean election";
-        self.until_decided(lacking, |image| !self.is_unclean_election_due(image))
-            .await?;
+        self.until_decided(lacking, |image| {
+            !self.is_unclean_election_due(before, image)
+        })
+        .await?;
         let image = self.image()?;
         for topic in image.topics() {
             for (index, partition) in (0..).zip(&topic.partitions) {

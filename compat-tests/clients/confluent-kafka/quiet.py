@@ -125,6 +125,13 @@ def rewound() -> None:
     print("ready")
 
 
+def one_short_after_rewind() -> None:
+    rewound()
+    reader = member()
+    reader.commit(offsets=[TopicPartition(NAME, 0, read(reader, 1).offset())], asynchronous=False)
+    keep_polling(reader)
+
+
 def one_by_one() -> None:
     """Makes a new consumer for each record."""
     fill(1000)

@@ -106,7 +106,7 @@ fn healthy_clients_with_one_id_get_facts_and_no_finding() {
 }
 
 #[test]
-fn a_commit_that_was_moved_back_is_not_one_short() {
+fn a_commit_that_was_moved_back_is_one_short_only_if_it_is_repeated() {
     with_doctor(&ClusterOptions::new(), |cluster, doctor| {
         start(cluster, "rewound").wait_for_output("ready");
         let diagnosis = doctor.with(&["--group", "rewound"]).ask();
@@ -115,6 +115,8 @@ fn a_commit_that_was_moved_back_is_not_one_short() {
             said.contains("rewound") && !said.contains("last record of"),
             "{said}"
         );
+        let _running = start(cluster, "one_short_after_rewind");
+        doctor.wait_for(&["commits_one_short", "one_short_after_rewind"]);
     });
 }
 

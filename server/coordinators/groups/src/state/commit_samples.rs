@@ -66,7 +66,9 @@ impl CommitSamples {
                 moves.samples.record(old.offset, old.commit_timestamp_ms);
                 old.offset
             });
-            if new.offset != latest {
+            if new.offset == latest {
+                moves.step = moves.step.max(0);
+            } else {
                 moves.samples.record(new.offset, now_ms);
                 moves.step = new.offset.saturating_sub(latest);
             }

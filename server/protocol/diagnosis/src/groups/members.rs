@@ -94,7 +94,7 @@ pub struct Commit {
     /// The offsets before this one, each with the age of its first commit. Empty from a broker of 0.1.25 or earlier.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub earlier: Vec<Sample>,
-    /// By how much the offset last moved, which is negative if it was moved back; 0 if that is unknown.
+    /// By how much the offset last moved; 0 if that is unknown. It is negative only if the last commit moved it back.
     pub step: i64,
 }
 

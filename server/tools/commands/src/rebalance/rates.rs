@@ -21,8 +21,9 @@ use kafka_protocol::messages::describe_configs_response::DescribeConfigsResource
 use crate::error::warn;
 use crate::reassign::{FOLLOWER_RATE, LEADER_RATE};
 
-/// The sources of a setting that was made at run time, for one broker or for all.
-const DYNAMIC_SOURCES: [i8; 2] = [2, 3];
+/// The sources of a setting that was made at run time.
+const FOR_ONE_BROKER: i8 = 2;
+const FOR_ALL_BROKERS: i8 = 3;
 
 /// Brokers and the keys of their rates.
 pub(super) type BrokerRates = BTreeSet<(i32, &'static str)>;
@@ -35,24 +36,39 @@ struct Rate {
     notes: Vec<String>,
     /// Whether the rate has a value without a matching note, which means that this tool did not set it.
     is_foreign: bool,
+    is_for_all_brokers: bool,
 }
 
 impl Rate {
     fn among(key: &'static str, configs: &[DescribeConfigsResourceResult]) -> Self {
-        let dynamic = configs
+        let mut dynamic = configs
             .iter()
-            .filter(|it| DYNAMIC_SOURCES.contains(&it.config_source));
+            .filter(|it| matches!(it.config_source, FOR_ONE_BROKER | FOR_ALL_BROKERS));
         let prefix = note(key, "");
         let notes = dynamic.clone().filter(|it| it.name.starts_with(&prefix));
         let notes = Vec::from_iter(notes.map(|it| it.name.to_string()));
-        let is_foreign = dynamic
-            .filter(|it| *it.name == *key)
-            .any(|it| !notes.contains(&note(key, it.value.as_deref().unwrap_or_default())));
+        let value = dynamic.find(|it| *it.name == *key);
+        let is_foreign = value
+            .is_some_and(|it| !notes.contains(&note(key, it.value.as_deref().unwrap_or_default())));
         Rate {
             key,
             notes,
             is_foreign,
+            is_for_all_brokers: value.is_some_and(|it| it.config_source == FOR_ALL_BROKERS),
         }
+    }
+
+    /// The command that deletes this rate of broker `id`.
+    fn removal(&self, id: i32) -> String {
+        let owner = if self.is_for_all_brokers {
+            "--broker-defaults".to_owned()
+        } else {
+            format!("--broker {id}")
+        };
+        format!(
+            "highwater configs --bootstrap-server HOST:PORT --alter {owner} --delete-config {}",
+            self.key
+        )
     }
 
     async fn both_of(cluster: &Cluster, id: i32) -> Result<[Self; 2], KafkaError> {
@@ -110,8 +126,8 @@ impl<'a> Rates<'a> {
                 let key = rate.key;
                 if self.is_foreign(id, &rate) {
                     warn(&format!(
-                        "Broker {id} keeps its {key}, which applies in place of --throttle. To remove it: highwater \
-                         configs --bootstrap-server HOST:PORT --alter --broker {id} --delete-config {key}"
+                        "Broker {id} keeps its {key}, which applies in place of --throttle. To remove it: {}",
+                        rate.removal(id)
                     ));
                     continue;
                 }
@@ -193,6 +209,20 @@ mod tests {
     use highwater_wire::strings::text;
 
     use super::*;
+
+    #[test]
+    fn a_rate_is_removed_where_it_was_set() {
+        for (source, owner) in [(2, "--broker 7 "), (3, "--broker-defaults ")] {
+            let config = DescribeConfigsResourceResult::default()
+                .with_name(LEADER_RATE.into())
+                .with_config_source(source);
+            assert!(
+                Rate::among(LEADER_RATE, &[config])
+                    .removal(7)
+                    .contains(owner)
+            );
+        }
+    }
 
     #[test]
     fn a_rate_is_foreign_unless_a_note_has_its_key_and_its_value() {

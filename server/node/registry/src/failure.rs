@@ -162,9 +162,11 @@ mod tests {
     /// Attempts a write whose leader's disk is full for the first so many seconds.
     async fn write_after(seconds: u64) -> Result<(), ApiError> {
         let (mut deadline, began) = (Deadline::begin(), clock::now());
-        let write = async || match began.elapsed() < Duration::from_secs(seconds) {
-            true => Err(Failure::Storage("the disk is full".to_owned())),
-            false => Ok(()),
+        let write = async || {
+            if began.elapsed() < Duration::from_secs(seconds) {
+                return Err(Failure::Storage("the disk is full".to_owned()));
+            }
+            Ok(())
         };
         while deadline.attempt(write()).await?.is_none() {}
         Ok(())

@@ -217,12 +217,16 @@ impl LeaderState {
         let known = self
             .follower_mut(fetch.replica)
             .ok_or(FollowerFetchRefusal::NotAReplica(fetch.replica))?;
+        // Outside the ISR, neither an earlier run of the broker counts as caught up, nor one that is fenced or stopping.
+        let forget_if_ineligible = |progress: &mut ReplicaProgress| {
+            if !is_member && !progress.is_isr_eligible(registration) {
+                progress.forget_times();
+            }
+        };
         let mut progress = *known;
-        if !is_member && !progress.is_isr_eligible(registration) {
-            // A broker that stops goes on fetching after it has left the ISR.
-            progress.forget_times();
-        }
+        forget_if_ineligible(&mut progress);
         let moved = progress.on_fetch(fetch, read_log_end_offset, moment.now_ms, registration)?;
+        forget_if_ineligible(&mut progress);
         *known = progress;
         let proposal = may_join
             .then(|| self.maybe_expand_isr(fetch.replica, log, moment))

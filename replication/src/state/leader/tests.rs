@@ -254,13 +254,12 @@ fn a_fenced_or_stopping_replica_outside_of_the_isr_is_not_waited_for() {
 
 #[test]
 fn a_replica_that_returns_behind_is_waited_for_only_once_it_has_caught_up_again() {
-    for (has_restarted, broker_epoch) in [(true, 21), (false, 20)] {
+    for (fetches_while_fenced, broker_epoch) in [(false, 20), (true, 20), (true, 21)] {
         let mut leading = Leading::new(&[B1, B2], 1, offsets(0, 5));
         leading.fetch(B2, 5);
         leading.standings[1].1.is_active = false;
         let _ = leading.told(1, 2, &[B1]);
-        if has_restarted {
-            // Its last fetch, in its controlled shutdown.
+        if fetches_while_fenced {
             leading.fetch(B2, 5);
         }
         leading.append(100);
@@ -275,6 +274,18 @@ fn a_replica_that_returns_behind_is_waited_for_only_once_it_has_caught_up_again(
         assert_eq!(leading.high_watermark(), 106);
         assert!(leading.fetch_as(B2, 106, broker_epoch).is_some());
     }
+}
+
+#[test]
+fn a_replica_that_restarts_before_it_has_joined_is_not_waited_for() {
+    let mut leading = Leading::new(&[B1], 1, offsets(0, 5));
+    let proposal = leading.fetch(B2, 5).expect("eligible");
+    let _ = leading.reply(&proposal, Err(AlterPartitionError::IneligibleReplica));
+    leading.standings[1].1 = active(21);
+    leading.append(100);
+    leading.fetch_as(B2, 5, 21);
+    leading.append(1);
+    assert_eq!(leading.high_watermark(), 106);
 }
 
 #[test]

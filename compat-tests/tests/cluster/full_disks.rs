@@ -79,6 +79,19 @@ fn write_until(cluster: &Cluster, topic: &str, error_code: i16) {
     });
 }
 
+/// Fills a node's disk as another program would, once the node has made the reserve that deletions need.
+#[track_caller]
+fn take_the_rest(cluster: &Cluster, id: i32) {
+    let reserve = cluster
+        .data(id)
+        .unwrap()
+        .join("__cluster_metadata-0/reserve");
+    eventually(Cluster::PATIENCE, "the node has made its reserve", || {
+        reserve.metadata().ok().filter(|file| file.len() >= 1 << 20)
+    });
+    cluster.disk(id).unwrap().fill().unwrap();
+}
+
 /// Each way out brings writes back, also after the disks have stayed full over restarts.
 fn producers_fill_all_disks(cluster: &mut Cluster) {
     let topics = ["deleted", "emptied", "expired"];
@@ -149,7 +162,7 @@ fn another_program_fills_all_disks(cluster: &mut Cluster) {
     cluster.create_topic("orders", &[&ALL], &[]);
     write_until(cluster, "bulk", code::KAFKA_STORAGE_ERROR);
     for id in ALL {
-        cluster.disk(id).unwrap().fill().unwrap();
+        take_the_rest(cluster, id);
     }
     assert_eq!(write(cluster, "orders"), code::KAFKA_STORAGE_ERROR);
     let (_, end) = offset_at(&mut cluster.connect(1).unwrap(), "bulk", LATEST);
@@ -304,7 +317,7 @@ fn deleting_the_records_of_an_only_segment_frees_an_xfs_disk_without_a_free_byte
     on_disks(options, (FileSystem::Xfs, 320, 160), |cluster| {
         cluster.create_topic("bulk", &[&[1]], &[]);
         write_until(cluster, "bulk", code::KAFKA_STORAGE_ERROR);
-        cluster.disk(1).unwrap().fill().unwrap();
+        take_the_rest(cluster, 1);
         delete_all_records(cluster, "bulk");
         write_until(cluster, "bulk", code::NONE);
     });

@@ -67,9 +67,10 @@ fn members_come_and_go(kinds: [Client; 4]) {
             all.extend(members.iter().flat_map(|member| member.said().records));
             (all == expected).then_some(())
         });
-        for member in members {
-            member.leave();
-        }
+        // In turn: librdkafka may send its last commit after it has left, if it closes during a rebalance.
+        members.remove(0).leave();
+        balanced(&members, partitions);
+        members.remove(0).leave();
 
         // All was committed: one who joins now reads only what comes after.
         let late = vec![join(kinds[0])];

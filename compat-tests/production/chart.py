@@ -208,6 +208,7 @@ def from_one_broker_to_three(release: Release) -> None:
         return next(line for line in lines if line.startswith("CurrentVoters")).count('"id"')
 
     release.until("three controllers vote", lambda: voters() == 3)
+    release.tool("rebalance --topic t,__consumer_offsets,__transaction_state --replication-factor 3 --execute")
     release.until(
         "the committed offsets have three replicas",
         lambda: "ReplicationFactor: 3" in release.tool("topics --describe --topic __consumer_offsets"),

@@ -77,7 +77,7 @@
 {{- end }}
 
 {{- $settings = mergeOverwrite $settings (deepCopy (.config | default dict)) $fixed }}
-{{- /* Without these settings, a single broker lowers its internal topics itself, and they grow with the cluster. */}}
+{{- /* Without these settings, a single broker lowers its internal topics itself. */}}
 {{- range $key := keys $settings }}
 {{- if and (eq $voterCount 1) (regexMatch "\\.(topic|log)\\.(replication\\.factor|min\\.isr)$" $key) (gt (int (get $settings $key)) 1) }}
   {{- $_ := unset $settings $key }}

@@ -79,6 +79,10 @@ public final class NumberSource extends SourceConnector {
                 Thread.sleep(50);
                 return null;
             }
+            if (next % 10 == 0) {
+                // Connect fails a task that commits again while it still counts the last offsets as being flushed.
+                Thread.sleep(50);
+            }
             String value = Long.toString(next++);
             var record = new SourceRecord(Map.of("topic", topic), Map.of("next", next), topic, Schema.STRING_SCHEMA, value);
             if (next % 10 == 0) {

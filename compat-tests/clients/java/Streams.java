@@ -2,6 +2,7 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.util.Properties;
 import java.util.StringJoiner;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.CloseOptions;
@@ -36,9 +37,11 @@ public final class Streams {
     private static final int SHUT_DOWN = 3;
 
     private static volatile boolean shutsDown;
+    /** An instance may never end if both of its threads ask for the shutdown at once. */
+    private static final AtomicBoolean hasFailed = new AtomicBoolean();
 
     private static void failIfTold(String key, Object value) {
-        if (shutsDown) {
+        if (shutsDown && !hasFailed.getAndSet(true)) {
             throw new IllegalStateException("told to shut down");
         }
     }

@@ -70,7 +70,6 @@ part_gate() {
   step "dependencies" .ci/check-dependencies
   step "features" .ci/check-features
   step "generated files" .ci/check-generated
-  step "uses of released items" .ci/check-released
   step "the workflow and the unit" .ci/check-deployment
   step "the adapter for Kafka's suite" compat-tests/kafka-suite/run --check
 

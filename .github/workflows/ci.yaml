@@ -35,9 +35,6 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
-        with:
-          # The released library items are compared with earlier commits.
-          fetch-depth: 0
       - run: git config --system --add safe.directory '*'
       - uses: dtolnay/rust-toolchain@v1
         with:

@@ -262,9 +262,11 @@ impl SchemaFiles {
             let (subject, version) = (&self.files[*index].subject, versions[*index]?);
             references.push(json!({"name": name, "subject": subject, "version": version}));
         }
-        Some(
-            json!({"schemaType": file.format.name(), "schema": file.text, "references": references}),
-        )
+        let mut body = json!({"schemaType": file.format.name(), "schema": file.text, "references": references});
+        if !file.metadata.is_empty() {
+            body["metadata"] = file.metadata.clone().into();
+        }
+        Some(body)
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 use highwater_schema_formats::{Format, Import, Names, Origin, Schema};
+use serde_json::{Map, Value};
 
 use crate::disk::{self, Source, below, folder_of, real};
 use crate::error::{Cause, Result, at};
@@ -33,6 +34,8 @@ pub struct SchemaFile {
     pub(crate) is_bound: bool,
     /// Whether the text comes from a registry, which may have looser rules than a compiler.
     pub(crate) is_export: bool,
+    /// Only an export has any.
+    pub(crate) metadata: Map<String, Value>,
     /// The name of each reference, and the index of its target.
     pub(crate) references: Vec<(String, usize)>,
 }
@@ -348,9 +351,9 @@ impl Reader {
         if let Some(other) = self.by_subject.insert(subject.clone(), index) {
             return Err(Cause::SameSubject(subject, self.read.files[other].path.clone()).at(path));
         }
-        if export.is_some_and(|it| it.metadata.is_some() || it.rule_set.is_some()) {
+        if export.is_some_and(|it| it.rule_set.is_some()) {
             self.read.warnings.push(format!(
-                "{}: the metadata and the rule set of an export are left out.",
+                "{}: the rule set of an export is left out.",
                 path.display()
             ));
         }
@@ -358,6 +361,7 @@ impl Reader {
             path: path.clone(),
             is_bound: is_of_topic(&subject) || exported.is_some(),
             is_export: export.is_some_and(Export::is_stored),
+            metadata: export.map(Export::metadata).unwrap_or_default(),
             subject,
             format,
             text: source.text,

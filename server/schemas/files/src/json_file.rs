@@ -1,8 +1,8 @@
 //! Tells apart what a file of JSON can hold: a schema, a registry's export of one, or data.
 
-use highwater_subjects::Reference;
+use highwater_subjects::{Reference, VERSION_KEY};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::error::Cause;
 
@@ -26,7 +26,7 @@ pub(crate) struct Export {
     guid: Option<Value>,
     pub(crate) version: Option<i32>,
     pub(crate) references: Option<Vec<Reference>>,
-    pub(crate) metadata: Option<Value>,
+    metadata: Option<Map<String, Value>>,
     pub(crate) rule_set: Option<Value>,
 }
 
@@ -34,6 +34,20 @@ impl Export {
     /// Whether a registry has stored it, unlike the body of a request.
     pub(crate) fn is_stored(&self) -> bool {
         self.subject.is_some() || self.id.is_some() || self.guid.is_some()
+    }
+
+    /// The metadata without its empty parts, and without the version's number, which another subject gives anew.
+    pub(crate) fn metadata(&self) -> Map<String, Value> {
+        let mut metadata = self.metadata.clone().unwrap_or_default();
+        if let Some(Value::Object(properties)) = metadata.get_mut("properties") {
+            properties.remove(VERSION_KEY);
+        }
+        metadata.retain(|name, part| match name.as_str() {
+            "tags" | "properties" => part.as_object().is_some_and(|it| !it.is_empty()),
+            "sensitive" => part.as_array().is_some_and(|it| !it.is_empty()),
+            _ => false,
+        });
+        metadata
     }
 
     /// `None` if `text` is something else.

@@ -1,7 +1,7 @@
 //! Finds out, before the first change, what a registry would refuse although it is compatible.
 
 use highwater_subjects::{Allowance, Cache, Call, Context, Effort, Level, Subjects};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::disk::MAX_FILE_BYTES;
 use crate::error::Cause;
@@ -33,7 +33,7 @@ fn register(
 ) -> Result<(), Cause> {
     // The real id and versions can have more digits, and so make the record longer.
     let margin = " ".repeat(4 * file.references.len());
-    body["metadata"] = json!({"properties": {"margin": margin}});
+    body["metadata"]["properties"]["margin"] = margin.into();
     let body = body.to_string();
     if body.len() as u64 > MAX_FILE_BYTES {
         return Err(Cause::TooLarge(MAX_FILE_BYTES));

@@ -1,11 +1,11 @@
 //! What a passed check means, and which files are taken for schemas.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::*;
 
 impl InMemory {
-    fn put(&self, target: &str, body: &serde_json::Value) {
+    fn put(&self, target: &str, body: &Value) {
         now(self.call("PUT", target, body.to_string())).unwrap();
     }
 
@@ -166,6 +166,29 @@ fn a_file_that_protoc_refuses_stops_all_files_but_an_export_does_not() {
 }
 
 #[test]
+fn an_export_keeps_its_metadata_but_not_the_version_number_in_it() {
+    let tags = json!({"tags": {"**.ssn": ["PII"]}, "sensitive": ["owner"]});
+    let owner = json!({"properties": {"owner": "shop"}});
+    let numbered = json!({"properties": {"owner": "shop", "confluent:version": "7"}});
+    let only_number = json!({"properties": {"confluent:version": "7"}});
+    for (exported, stored) in [
+        (&tags, &tags),
+        (&numbered, &owner),
+        (&only_number, &Value::Null),
+        (&json!({"tags": null, "properties": null}), &Value::Null),
+    ] {
+        let export = json!({"subject": "t", "schema": record("T", &[]), "metadata": exported});
+        let files = read("", &[("t.json", export.to_string())]).unwrap();
+        let registry = InMemory::default();
+        assert_eq!(register(&registry, &files), ["t"]);
+        let version: Value = now(<dyn Registry>::get(&registry, "/subjects/t/versions/1")).unwrap();
+        assert_eq!(&version["metadata"], stored);
+        assert!(files.warnings.is_empty(), "{:?}", files.warnings);
+        assert!(register(&registry, &files).is_empty());
+    }
+}
+
+#[test]
 fn exports_are_registered_as_the_schemas_that_they_hold() {
     let source = InMemory::with(&[
         ("t-value.avsc", &*record("T", &["Inner"])),
@@ -194,7 +217,7 @@ fn exports_are_registered_as_the_schemas_that_they_hold() {
     let copy = InMemory::with(&exports);
     for ((_, subject), (_, expected)) in files.iter().zip(&exports) {
         let [copied, expected] =
-            [&export(&copy, subject), expected].map(|it| it.parse::<serde_json::Value>().unwrap());
+            [&export(&copy, subject), expected].map(|it| it.parse::<Value>().unwrap());
         assert_eq!(copied["guid"], expected["guid"].as_str().unwrap());
     }
     let error = read("", &exports[2..3]).unwrap_err().to_string();

@@ -11,6 +11,7 @@ mod consumer_groups;
 mod directories;
 mod embedded;
 mod first_words;
+mod folder_modes;
 mod from_kafka;
 mod initial_data;
 mod initial_topics;

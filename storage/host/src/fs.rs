@@ -222,11 +222,21 @@ pub fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
     host::with(|host| host.remove_file(path.as_ref()))
 }
 
+/// Creates a folder inside a data directory. Other users get no access to it, and the group what the umask allows,
+/// since some platforms run a node as any user of a group. The mode is set at creation: some mounts refuse `chmod`.
 pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
     host::with(|host| host.create_dir(path.as_ref(), false))
 }
 
-/// Creates a directory and those above it.
+/// As [`create_dir`], but leaves alone what is there already.
+pub fn create_dir_if_missing(path: impl AsRef<Path>) -> io::Result<()> {
+    match create_dir(path) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        created => created,
+    }
+}
+
+/// Creates a data directory and those above it, as the umask allows: other users' clients read `ca.pem` there.
 pub fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     host::with(|host| host.create_dir(path.as_ref(), true))
 }

@@ -6,7 +6,7 @@ use std::io::{self, IoSlice, Read as _, Write as _};
 use std::marker::PhantomData;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::ops::Range;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _};
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use std::time::SystemTime;
@@ -240,9 +240,13 @@ pub trait Host: Send + Sync + 'static {
         std::fs::remove_file(path)
     }
 
-    /// Creates a directory, and with `recursive` those above it.
+    /// [`crate::fs::create_dir`], or with `recursive` [`crate::fs::create_dir_all`].
     fn create_dir(&self, path: &Path, recursive: bool) -> io::Result<()> {
-        std::fs::DirBuilder::new().recursive(recursive).create(path)
+        if recursive {
+            std::fs::create_dir_all(path)
+        } else {
+            std::fs::DirBuilder::new().mode(0o770).create(path)
+        }
     }
 
     /// Removes a directory with all that is in it.

@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
 
 use anyhow::Context as _;
-use highwater_host::java;
-use highwater_host::task;
+use highwater_host::{fs, java, task};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
@@ -63,13 +62,15 @@ impl Node {
     /// becomes of it. `log` is the filter of its log.
     ///
     /// # Errors
-    /// When the process cannot be started, or its pid file cannot be written.
+    /// When the process cannot be started, or its folder or its pid file cannot be created.
     pub(super) fn start(
         plan: &NodePlan,
         cluster_id: &str,
         log: Option<&str>,
         events: &mpsc::Sender<NodeEvent>,
     ) -> anyhow::Result<Self> {
+        fs::create_dir_if_missing(&plan.log_dir)
+            .with_context(|| format!("cannot create {}", plan.log_dir.display()))?;
         let program =
             std::env::current_exe().context("cannot find the path of the highwater executable")?;
         let variables = std::env::vars_os().map(|(name, _)| name);

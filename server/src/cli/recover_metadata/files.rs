@@ -9,7 +9,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use highwater_controller::{is_rebuilt, mark_rebuilt, replay_quorum_log};
 use highwater_host::clock::now_ms;
-use highwater_host::fs::sync_dir;
+use highwater_host::fs::{create_dir, sync_dir};
 use highwater_metadata::{
     MetadataReplica, metadata_log_config, metadata_topic_id, metadata_topic_partition, snapshot,
 };
@@ -85,7 +85,7 @@ pub(super) fn back_up(dir: &Path) -> anyhow::Result<Option<PathBuf>> {
     let backup = names
         .find(|path| !path.exists())
         .context("too many metadata-backup directories")?;
-    fs::create_dir(&backup)?;
+    create_dir(&backup)?;
     if let Some(properties) = MetaProperties::read(dir)? {
         properties.write(&backup)?;
     }

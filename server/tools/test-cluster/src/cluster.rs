@@ -372,6 +372,10 @@ impl Cluster {
             .plan
             .config(id, &numbers(&self.ports), &own)
             .map_err(CallError::conflict)?;
+        let dir = self.plan.log_dir(id);
+        highwater_host::fs::create_dir_if_missing(&dir).map_err(|error| {
+            CallError::conflict(format!("cannot create {}: {error}", dir.display()))
+        })?;
         let ports = [&self.ports[..], &self.registry_ports].concat();
         let machine = Machine::new(id, self.network.clone(), ports);
         let node = Node::start(

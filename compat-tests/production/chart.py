@@ -3,6 +3,7 @@
 The suite `docker` calls this with the name of an image, in the network of its daemon and with mounts of its own.
 """
 
+import base64
 import json
 import operator
 import socket
@@ -248,6 +249,21 @@ def all_brokers_are_signed_by(secret: dict[str, str]) -> bool:
     return True
 
 
+def each_login_opens_its_own_port(host: str, http: dict[str, str], registry: dict[str, str]) -> None:
+    def basic(user: str, password: str) -> str:
+        return "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()
+
+    for login, statuses in [
+        ("", [401, 401]),
+        (basic("admin", "secret"), [401, 401]),
+        (f"Bearer {http['token']}", [200, 401]),
+        (basic("registry", registry["password"]), [401, 200]),
+        (basic("admin", http["password"]), [200, 200]),
+    ]:
+        found = [get(f"http://{host}:{place}", login)[0] for place in ("9644/metrics", "8081/subjects")]
+        assert found == statuses, (login, found)
+
+
 def secured_from_outside(release: Release, folder: Path) -> None:
     step("TLS and SASL from Secrets, through NodePorts")
     folder.mkdir()
@@ -271,6 +287,7 @@ def secured_from_outside(release: Release, folder: Path) -> None:
     release.apply(
         tls=(tls := {"secret": "tls", "trust": {"configMap": "trust"}}),
         sasl={"secret": "sasl"},
+        schemaRegistry={"enabled": True},
         external={"type": "NodePort"},
         config={"create.topics": "t:3:3", "ssl.reload.interval.ms": 200},
         racks=["x", "y", "z"],
@@ -286,6 +303,8 @@ def secured_from_outside(release: Release, folder: Path) -> None:
     }
     assert release.cluster()[1] == {0: "x", 1: "y", 2: "z"}
     until_refused(release, release.client | {"sasl.password": "wrong"})
+    logins = (release.api.secret(release.namespace, f"kafka-{port}-login") for port in ("http", "registry"))
+    each_login_opens_its_own_port(release.pods()["kafka-0"]["status"]["podIP"], *logins)
     writer = Writer(release.client, "t")
     writer.until_more_are_acknowledged()
 

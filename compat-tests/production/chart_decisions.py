@@ -141,6 +141,28 @@ def a_released_dependency_keeps_its_names(release: IdleRelease, folder: Path) ->
         assert names() == before | {(f"namespaces/{release.namespace}/services", "shop-kafka")}
 
 
+def a_released_cluster_with_sasl_gets_logins_that_last(release: IdleRelease) -> None:
+    def logins() -> Json:
+        secrets = release.api.items(f"namespaces/{release.namespace}/secrets")
+        return {it["metadata"]["name"]: it["data"] for it in secrets if it["type"] == "Opaque"}
+
+    release.apply(chart=RELEASED, sasl={"secret": "sasl"}, **release.pool)
+    release.until_settled()
+    notes = release.apply(schemaRegistry={"enabled": True})
+    release.until_settled()
+    first, pods = logins(), release.uids()
+    assert first.keys() == {"kafka-http-login", "kafka-registry-login"}
+    assert all(words in notes for words in (*first, "give your Prometheus job the bearer token")), notes
+    release.apply()
+    release.until_settled()
+    assert (logins(), release.uids()) == (first, pods)
+
+    release.api.call("DELETE", f"namespaces/{release.namespace}/secrets/kafka-registry-login")
+    release.apply()
+    changed = {name for name, data in logins().items() if data != first[name]}
+    assert changed == {"kafka-registry-login"}
+
+
 def check_decisions(api: ControlPlane, folder: Path) -> None:
     step("placement and upgrades, without brokers")
     checks: list[tuple[Callable[[IdleRelease], None], IdleRelease]] = [
@@ -156,6 +178,7 @@ def check_decisions(api: ControlPlane, folder: Path) -> None:
         (lambda it: an_upgrade_stops_no_second_pod(it, CHART), IdleRelease(api, "second", 3)),
         (lambda it: an_upgrade_stops_no_second_pod(it, RELEASED, "--server-side=false"), IdleRelease(api, "old", 3)),
         (lambda it: a_released_dependency_keeps_its_names(it, folder), IdleRelease(api, "parent", 3, "shop")),
+        (a_released_cluster_with_sasl_gets_logins_that_last, IdleRelease(api, "logins", 3)),
     ]
     # They mostly wait for the scheduler.
     with ThreadPoolExecutor(len(checks)) as threads:

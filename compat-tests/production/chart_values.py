@@ -185,6 +185,7 @@ def the_names_are_the_released_ones(folder: Path) -> None:
         return fixed, files, pod_of(objects)["containers"][0]["env"]
 
     secured: Json = {"tls": {"secret": "tls"}, "sasl": {"secret": "sasl"}, "replicas": 4}
+    secured["config"] = {"http.password": "own"}
     before, after = (render(folder, chart, **secured) for chart in (RELEASED, CHART))
     assert (identity(after), set(after)) == (identity(before), set(before))
 
@@ -234,6 +235,44 @@ def the_other_objects_are_accepted(api: ControlPlane, folder: Path) -> None:
     run("kubectl", "create", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "-f", rendered)
 
 
+def sasl_gives_the_http_ports_logins(folder: Path) -> None:
+    secured: Json = {"sasl": {"secret": "sasl"}, "schemaRegistry": {"enabled": True}, "podMonitor": {"enabled": True}}
+
+    def logins(**values: object) -> tuple[set[str], list[str], Json]:
+        """The names of the Secrets, those that the broker's passwords come from, and how Prometheus logs in."""
+        objects = render(folder, **secured | values)
+        secrets = {it["metadata"]["name"] for it in objects.values() if it["kind"] == "Secret"}
+        sources = (it.get("valueFrom", {}).get("secretKeyRef") for it in pod_of(objects)["containers"][0]["env"])
+        [endpoint] = objects["PodMonitor/kafka"]["spec"]["podMetricsEndpoints"]
+        login = {key: value for key, value in endpoint.items() if key not in ("port", "scheme")}
+        return secrets, [it["name"] for it in sources if it], login
+
+    http, registry = "kafka-http-login", "kafka-registry-login"
+    token = {"authorization": {"type": "Bearer", "credentials": {"name": http, "key": "token"}}}
+    assert logins() == ({http, registry}, [http, registry], token)
+    assert logins(schemaRegistry=None) == ({http}, [http], token)
+    assert logins(config={"schema.registry.password": "own"}) == ({http}, [http], token)
+    basic = {"basicAuth": {"password": {"name": http, "key": "password"}}}
+    assert logins(podMonitor={"enabled": True, "endpoint": basic})[2] == basic
+    without: list[Json] = [
+        {"sasl": {"secret": ""}},
+        {"config": {"http.password": "${env:OWN}"}},
+        {"config": {"http.bearer.token.file": "/own"}},
+        {"env": [{"name": "KAFKA_HTTP_PASSWORD", "value": "own"}]},
+        {"extraEnvVars": [{"name": "KAFKA_CFG_HTTP_PASSWORD", "value": "own"}]},
+    ]
+    for values in without:
+        assert logins(**values) == (set(), [], {}), values
+
+    first, second = (render(folder, **secured, config={"security.downgrade.enable": True}) for _ in range(2))
+    drawn = (it[f"Secret/{name}"]["data"] for it in (first, second) for name in (http, registry))
+    assert len({text for data in drawn for text in data.values()}) == 6
+    assert first[f"Secret/{registry}"]["immutable"]
+    assert "\nsecurity.downgrade.enable=true\n" in first["ConfigMap/kafka"]["data"]["0.properties"]
+    for probe in ("livenessProbe", "readinessProbe"):
+        assert pod_of(first)["containers"][0][probe] == pod_of(render(folder))["containers"][0][probe]
+
+
 def the_default_placement_warns_in_the_manifest() -> None:
     def warns(**values: object) -> bool:
         done = helm("template", "kafka", CHART, **values)
@@ -266,3 +305,4 @@ def check_values(api: ControlPlane, folder: Path) -> None:
     the_registry_has_a_port_only_when_it_is_enabled(folder)
     the_names_are_the_released_ones(folder)
     the_other_objects_are_accepted(api, folder)
+    sasl_gives_the_http_ports_logins(folder)

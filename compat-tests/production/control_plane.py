@@ -1,5 +1,6 @@
 """Kubernetes' own API server, scheduler and controllers on 127.0.0.1, with nodes that exist only as objects."""
 
+import base64
 import json
 import os
 import secrets
@@ -102,6 +103,10 @@ class ControlPlane:
 
     def items(self, path: str) -> list[Json]:
         return list(self.call("GET", path)["items"])
+
+    def secret(self, namespace: str, name: str) -> dict[str, str]:
+        data = self.call("GET", f"namespaces/{namespace}/secrets/{name}")["data"]
+        return {key: base64.b64decode(text).decode() for key, text in data.items()}
 
     def refusal(self, method: str, path: str, body: Json) -> int | None:
         """The status with which a request is refused."""

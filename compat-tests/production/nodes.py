@@ -24,10 +24,11 @@ def until(what: str, holds: Callable[[], object], patience_s: float = PATIENCE_S
         time.sleep(0.1)
 
 
-def get(url: str) -> tuple[int, str]:
+def get(url: str, authorization: str = "") -> tuple[int, str]:
     """The status and the body, or 0 and the error if nothing answers."""
+    request = urllib.request.Request(url, headers={"Authorization": authorization} if authorization else {})
     try:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=10) as response:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=10) as response:
             return response.status, response.read().decode()
     except urllib.error.HTTPError as refusal:
         with refusal:

@@ -1,6 +1,5 @@
 """Stands in for kubelet, DNS, NodePorts and a provisioner of volumes: runs the scheduled pods in Docker."""
 
-import base64
 import datetime
 import itertools
 import os
@@ -129,7 +128,7 @@ class PodRunner:
         assert pod["spec"]["enableServiceLinks"] is False
         context = pod["spec"]["securityContext"] | container["securityContext"]
         assert context["allowPrivilegeEscalation"] is False
-        variables = {variable["name"]: _value(variable, pod) for variable in container["env"]}
+        variables = {variable["name"]: self._value(variable, pod) for variable in container["env"]}
         volumes = {volume["name"]: self._volume(volume, pod, context["fsGroup"]) for volume in pod["spec"]["volumes"]}
         return [
             f"--network={NETWORK}",
@@ -159,6 +158,17 @@ class PodRunner:
             *(re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], it) for it in container["args"]),
         ]
 
+    def _value(self, variable: Json, pod: Json) -> str:
+        if "valueFrom" not in variable:
+            return str(variable["value"])
+        if source := variable["valueFrom"].get("secretKeyRef"):
+            return self._api.secret(pod["metadata"]["namespace"], source["name"])[source["key"]]
+        field = variable["valueFrom"]["fieldRef"]["fieldPath"]
+        if label := re.fullmatch(r"metadata\.labels\['(.*)'\]", field):
+            return str(pod["metadata"]["labels"].get(label[1], ""))
+        part, key = field.split(".")
+        return str(pod[part][key])
+
     def _volume(self, volume: Json, pod: Json, group: int) -> Path:
         """As in a real pod, a volume belongs to root, and only `fsGroup` lets the broker in."""
         namespace = f"namespaces/{pod['metadata']['namespace']}"
@@ -169,14 +179,12 @@ class PodRunner:
             folder = self._folder / f"{pod['metadata']['uid']}-{volume['name']}"
             folder.mkdir()
             if source := volume.get("secret"):
-                data = self._api.call("GET", f"{namespace}/secrets/{source['secretName']}")["data"]
-                files = {name: base64.b64decode(text) for name, text in data.items()}
+                files = self._api.secret(pod["metadata"]["namespace"], source["secretName"])
             else:
                 source = volume["configMap"]
-                data = self._api.call("GET", f"{namespace}/configmaps/{source['name']}")["data"]
-                files = {name: text.encode() for name, text in data.items()}
-            for name, content in files.items():
-                (folder / name).write_bytes(content)
+                files = self._api.call("GET", f"{namespace}/configmaps/{source['name']}")["data"]
+            for name, text in files.items():
+                (folder / name).write_text(text)
                 (folder / name).chmod(source["defaultMode"])
                 os.chown(folder / name, 0, group)
         os.chown(folder, 0, group)
@@ -189,16 +197,6 @@ class PodRunner:
         for thread in self._pods.values():
             thread.join()
         run("docker", "network", "rm", NETWORK)
-
-
-def _value(variable: Json, pod: Json) -> str:
-    if "valueFrom" not in variable:
-        return str(variable["value"])
-    field = variable["valueFrom"]["fieldRef"]["fieldPath"]
-    if label := re.fullmatch(r"metadata\.labels\['(.*)'\]", field):
-        return str(pod["metadata"]["labels"].get(label[1], ""))
-    part, key = field.split(".")
-    return str(pod[part][key])
 
 
 def _port(container: Json, name: str) -> int:

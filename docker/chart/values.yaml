@@ -142,7 +142,8 @@ tls:
     key: ""
 
 sasl:
-  # A Secret with a JAAS file under the name jaas.conf. It turns SASL on for every listener.
+  # A Secret with a JAAS file under the name jaas.conf. It turns SASL on for every listener. The HTTP port and the schema
+  # registry then get random logins, in the Secrets NAME-http-login and NAME-registry-login, unless you set your own.
   secret: ""
   mechanism: SCRAM-SHA-512
 
@@ -174,8 +175,9 @@ external:
   annotations: {}
 
 # A PodMonitor for the Prometheus Operator. If it is disabled, the pods get prometheus.io/* annotations instead.
+# The PodMonitor uses the login that the chart creates with sasl.secret. Annotations cannot carry a login.
 podMonitor:
   enabled: false
   labels: {}
-  # Additional fields for the PodMonitor's endpoint, such as basicAuth and tlsConfig for a protected HTTP port.
+  # Additional fields for the PodMonitor's endpoint, such as tlsConfig, or basicAuth for an http.password of your own.
   endpoint: {}

@@ -3,6 +3,7 @@
 {{- $scheme := include "highwater.scheme" . }}
 {{- $account := .Values.serviceAccount | default dict }}
 {{- $trust := .Values.tls.trust | default dict }}
+{{- $httpLogin := include "highwater.httpLogin" . }}
 {{- $voters := include "highwater.voters" . | int -}}
 metadata:
   labels: {{- include "highwater.podLabels" . | nindent 4 }}
@@ -57,6 +58,17 @@ spec:
           valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
         - name: HOST_IP
           valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+        {{- /* Not in the ConfigMap: a pod from before an upgrade may read that, and has none of these Secrets. */}}
+        {{- with $httpLogin }}
+        - name: KAFKA_HTTP_PASSWORD
+          valueFrom: {secretKeyRef: {name: {{ . }}, key: password}}
+        - name: KAFKA_HTTP_BEARER_TOKEN_FILE
+          value: /secrets/http-login/token
+        {{- end }}
+        {{- with include "highwater.registryLogin" . }}
+        - name: KAFKA_SCHEMA_REGISTRY_PASSWORD
+          valueFrom: {secretKeyRef: {name: {{ . }}, key: password}}
+        {{- end }}
         {{- include "highwater.items" (list 8 .Values.env .Values.extraEnvVars) }}
       ports:
         - {name: client, containerPort: 9092}
@@ -89,6 +101,9 @@ spec:
         {{- range $kind := list "tls" "sasl" }}{{ if (get $.Values $kind).secret }}
         - {name: {{ $kind }}, mountPath: /secrets/{{ $kind }}, readOnly: true}
         {{- end }}{{ end }}
+        {{- if $httpLogin }}
+        - {name: http-login, mountPath: /secrets/http-login, readOnly: true}
+        {{- end }}
         {{- if or $trust.configMap $trust.secret }}
         - {name: trust, mountPath: /secrets/trust, readOnly: true}
         {{- end }}
@@ -97,7 +112,7 @@ spec:
   volumes:
     - name: config
       configMap: {name: {{ include "highwater.objectName" . | quote }}}
-    {{- range $kind, $secret := dict "tls" .Values.tls.secret "sasl" .Values.sasl.secret "trust" $trust.secret }}{{ with $secret }}
+    {{- range $kind, $secret := dict "tls" .Values.tls.secret "sasl" .Values.sasl.secret "trust" $trust.secret "http-login" $httpLogin }}{{ with $secret }}
     - name: {{ $kind }}
       secret: {secretName: {{ quote . }}, defaultMode: 0440}
     {{- end }}{{ end }}

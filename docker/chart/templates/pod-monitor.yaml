@@ -11,5 +11,12 @@ spec:
   selector:
     matchLabels: {{- include "highwater.selector" . | nindent 6 }}
   podMetricsEndpoints:
-    - {{ dict "port" "http" "scheme" (include "highwater.scheme" .) | merge (deepCopy (.Values.podMonitor.endpoint | default dict)) | toJson }}
+    {{- $given := deepCopy (.Values.podMonitor.endpoint | default dict) }}
+    {{- $endpoint := dict "port" "http" "scheme" (include "highwater.scheme" .) }}
+    {{- $login := include "highwater.httpLogin" . }}
+    {{- /* The operator rejects an endpoint with two logins. */}}
+    {{- if and $login (not (pick $given "authorization" "basicAuth" "bearerTokenSecret" "oauth2")) }}
+      {{- $_ := set $endpoint "authorization" (dict "type" "Bearer" "credentials" (dict "name" $login "key" "token")) }}
+    {{- end }}
+    - {{ merge $given $endpoint | toJson }}
 {{- end }}

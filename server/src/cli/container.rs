@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use anyhow::bail;
+use highwater_broker::log_dirs::{may_replace_cluster_id, refuse_unsupported};
 use highwater_config::{
     BrokerConfig, DynamicConfig, VARIABLES_WITHOUT_EFFECT, unused_volume_warnings,
 };
@@ -24,7 +25,8 @@ const INIT_SCRIPTS: &str = "/docker-entrypoint-initdb.d";
 /// Warns of what other images would do and this one does not.
 ///
 /// # Errors
-/// When the data directory belongs to another user, or the health check could never pass.
+/// When the data directory belongs to another user, the health check could never pass, or the settings count on
+/// ZooKeeper to join this broker with others.
 pub(super) fn check(
     config: &DynamicConfig,
     variable: impl Fn(&str) -> Option<String>,
@@ -39,12 +41,20 @@ pub(super) fn check(
         );
     }
     let current = config.current();
-    if config
-        .static_config()
-        .entries()
-        .contains_key("zookeeper.connect")
-        && !names_controllers(&current)
-    {
+    let zookeeper = config.static_config().entries().get("zookeeper.connect");
+    if zookeeper.is_some_and(|servers| !servers.trim().is_empty()) && !names_controllers(&current) {
+        let factor = current.offsets_topic_replication_factor;
+        if factor > 1 {
+            // Correcting the settings would not open the data of a ZooKeeper broker.
+            refuse_unsupported(&current.log_manager().all_dirs())?;
+            bail!(
+                "zookeeper.connect and offsets.topic.replication.factor={factor} are meant for a cluster of several \
+                 brokers, but ZooKeeper is not used, so each would be a cluster of its own. For one cluster, set \
+                 controller.quorum.voters (KAFKA_CONTROLLER_QUORUM_VOTERS), process.roles, controller.listener.names \
+                 and a controller listener: see docs/docker.md#replace-zookeeper. For a single broker, set the \
+                 factor to 1"
+            );
+        }
         tracing::warn!(
             "ZooKeeper is not used, so this node is a cluster of its own; several brokers need controller.quorum.voters"
         );
@@ -90,7 +100,7 @@ pub(super) fn cluster_id(
         .filter_map(variable)
         .find(|id| !id.is_empty());
     if (config.log_dirs.iter()).any(|dir| dir.join("meta.properties").exists()) {
-        return given.filter(|_| highwater_broker::log_dirs::may_replace_cluster_id(config));
+        return given.filter(|_| may_replace_cluster_id(config));
     }
     given.or_else(|| names_controllers(config).then(|| SHARED_CLUSTER_ID.to_owned()))
 }

@@ -19,8 +19,8 @@ FRONT_PAGE = Path(__file__).parents[2] / "README.md"
 README = Path(__file__).parents[1] / "README.md"
 
 
-def blocks(page, language):
-    return re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL)
+def blocks(text, language):
+    return re.findall(rf"^```{language}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
 
 
 @pytest.mark.parametrize(
@@ -29,20 +29,20 @@ def blocks(page, language):
     ids=["page", "readme", "front", "registry"],
 )
 def test_the_python_examples_pass(pytester, page, tests):
-    pytester.makepyfile("\n\n".join(blocks(page, "python")))
+    pytester.makepyfile("\n\n".join(blocks(page.read_text(), "python")))
     pytester.runpytest_subprocess("--strict-markers", timeout=4 * PATIENCE_S).assert_outcomes(passed=tests)
 
 
 def test_the_first_examples_end_as_the_page_says(pytester):
     section = PAGE.read_text().split("## Three example tests")[1].split("\n## ")[0]
     [passed] = re.findall(r"`(\d+) passed`", section)
-    pytester.makepyfile("\n\n".join(re.findall(r"```python\n(.*?)```", section, re.DOTALL)))
+    pytester.makepyfile("\n\n".join(blocks(section, "python")))
     pytester.runpytest_subprocess(timeout=4 * PATIENCE_S).assert_outcomes(passed=int(passed))
 
 
 def test_the_front_pages_example_passes_without_the_wheel(tmp_path):
     [command] = re.findall(r"`(HIGHWATER_BIN=.*?)`", FRONT_PAGE.read_text())
-    (tmp_path / "test_orders.py").write_text(blocks(FRONT_PAGE, "python")[0])
+    (tmp_path / "test_orders.py").write_text(blocks(FRONT_PAGE.read_text(), "python")[0])
     (tmp_path / "python").symlink_to(README.parent)
     (tmp_path / "target/debug").mkdir(parents=True)
     (tmp_path / "target/debug/highwater").symlink_to(find_binary())
@@ -51,7 +51,7 @@ def test_the_front_pages_example_passes_without_the_wheel(tmp_path):
 
 
 def test_the_curl_example_kills_a_broker(tmp_path):
-    [script] = [block for block in blocks(PAGE, "sh") if "curl" in block]
+    [script] = [block for block in blocks(PAGE.read_text(), "sh") if "curl" in block]
     (tmp_path / "highwater").symlink_to(find_binary())
     environment = {"PATH": f"{tmp_path}:{os.defpath}"}
     run = subprocess.run(

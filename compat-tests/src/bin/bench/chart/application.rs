@@ -3,7 +3,9 @@
 use super::{PRODUCTS, image, translated};
 use crate::load::application::Library;
 use crate::report::{Report, number};
-use crate::workloads::application::{CPU, HIGHEST_RATE, LIMIT_MS, P50, P99, PARTITIONS, RATE};
+use crate::workloads::application::{
+    CPU, HIGHEST_RATE, LIMIT_MS, P50, P99, PARTITIONS, RATE, SEARCH_STEP,
+};
 
 /// In pixels.
 const WIDTH: usize = 925;
@@ -18,15 +20,15 @@ const BAR_PITCH: usize = 25;
 
 struct Column {
     figure: &'static str,
-    heading: &'static str,
+    heading: String,
     explanation: String,
     unit: &'static str,
 }
 
 fn columns() -> [Column; 4] {
-    let at_equal_rate = |figure, heading, unit| Column {
+    let at_equal_rate = |figure, heading: &str, unit| Column {
         figure,
-        heading,
+        heading: heading.to_owned(),
         explanation: "at equal rate; lower is better".to_owned(),
         unit,
     };
@@ -36,7 +38,7 @@ fn columns() -> [Column; 4] {
         at_equal_rate(CPU, "Broker CPU / record", " µs"),
         Column {
             figure: HIGHEST_RATE,
-            heading: "Highest rate for 3 s",
+            heading: format!("Highest rate for {} s", SEARCH_STEP.as_secs()),
             explanation: format!("with a p99 below {LIMIT_MS} ms"),
             unit: "/s",
         },
@@ -50,7 +52,7 @@ pub(crate) fn draw(report: &Report) -> Option<String> {
         .find_map(|library| common_figure(report, library, PARTITIONS))?;
     let mut content = Vec::new();
     for (index, column) in columns().iter().enumerate() {
-        let heading = labelled(column.heading, &column.explanation);
+        let heading = labelled(&column.heading, &column.explanation);
         content.push(translated(column_x(index), HEADINGS_Y, &heading));
     }
     let mut y = FIRST_ROW_Y;

@@ -129,7 +129,7 @@ impl Cluster {
                 )
             };
             let can_commit = now.leader == partition.leader
-                && now.isr.len() >= rules.min_isr_of(now)
+                && !rules.is_under_min_isr(now)
                 && now.isr.iter().all(is_following);
             Some(if can_commit {
                 log_end_offset

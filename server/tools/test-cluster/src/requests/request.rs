@@ -67,13 +67,17 @@ impl Exchange {
         let Some(part) = target.part_of(&response) else {
             return response;
         };
+        overwrite(response, Some(target), self.refuse(&part, code, false))
+    }
+
+    /// The response that gives the error `code` to the entries of `part`.
+    fn refuse(self, part: &Struct, code: i16, is_of_whole: bool) -> Struct {
         let refusal = Refusal {
             encoding: self.encoding,
             code,
-            is_of_whole: false,
+            is_of_whole,
         };
-        let refused = refusal.answer(self.api.response(), &part);
-        overwrite(response, Some(target), refused)
+        refusal.answer(self.api.response(), part)
     }
 }
 
@@ -142,17 +146,8 @@ impl Request {
         let is_of_top = is_of_top.iter().any(|error| error.code() == code);
         let is_of_whole =
             target.is_none() && (is_of_top || !matches!(key, Ok(ApiKey::Fetch | ApiKey::Metadata)));
-        let refusal = Refusal {
-            encoding,
-            code,
-            is_of_whole,
-        };
-        let part = if target.is_some() {
-            part
-        } else {
-            self.body.clone()
-        };
-        let refused = refusal.answer(api.response(), &part);
+        let part = if target.is_some() { &part } else { &self.body };
+        let refused = self.exchange.refuse(part, code, is_of_whole);
         refused.first_error()?;
         let mut rest = target.and_then(|target| target.rest_of(&self.body));
         // Clients ignore a Metadata response without brokers, so the broker still gets a request with an empty topic

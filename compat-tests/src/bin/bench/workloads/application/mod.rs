@@ -27,7 +27,7 @@ pub(crate) const HIGHEST_RATE: &str = "highest rate";
 const PARTITION_COUNT: usize = 100;
 /// In this time, the consumer joins its group and a Java client compiles its code.
 const OPENING: Duration = Duration::from_secs(5);
-const SEARCH_STEP: Duration = Duration::from_secs(3);
+pub(crate) const SEARCH_STEP: Duration = Duration::from_secs(3);
 
 /// A rate that was held, and what the brokers used for it.
 struct Held {

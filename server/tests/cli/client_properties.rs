@@ -1,5 +1,9 @@
 //! The properties of an application, given to `produce` and `consume`.
 
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
 use super::process::stderr;
 use super::short_forms::Broker;
 
@@ -46,6 +50,52 @@ fn a_property_that_changes_records_or_trust_is_refused() {
     assert_eq!(
         broker.run("consume t -e -X partitioner.class=shop.ByRegion"),
         ""
+    );
+}
+
+#[test]
+fn keys_go_to_the_partitions_that_librdkafka_chooses() {
+    const KEYS: [&str; 7] = ["NULL", "", "a", "alice", "foobar", "c-17", "żółć"];
+    let broker = Broker::start("--topic t:7");
+    // What librdkafka 2.16 does with each key. A `*` stands for several partitions.
+    for (property, expected) in [
+        ("partitioner=random", "*******"),
+        ("partitioner=consistent", "0045661"),
+        ("partitioner=consistent_random", "**45661"),
+        ("topic.partitioner=consistent_random", "**45661"),
+        ("partitioner=murmur2", "2251052"),
+        ("partitioner=murmur2_random", "*251052"),
+        ("partitioner=", "*251052"),
+        ("partitioner=fnv1a", "2265465"),
+        ("partitioner=fnv1a_random", "*265465"),
+    ] {
+        let line = format!("produce t --json -X batch.size=1 -X {property}");
+        let record = |key| format!("{}\n", json!({"key": key, "value": property}));
+        let input = KEYS
+            .map(|key| record(Some(key).filter(|it| *it != "NULL")).repeat(20))
+            .concat();
+        let output = broker.try_with(&line, input.as_bytes());
+        assert!(
+            output.status.success() && !stderr(&output).contains("no effect"),
+            "{output:?}"
+        );
+        let mut records = broker.records("t -e");
+        records.retain(|it| it["value"] == property);
+        let found = KEYS.map(|key| {
+            let of_key = records
+                .iter()
+                .filter(|it| it["key"].as_str().unwrap_or("NULL") == key);
+            let partitions = BTreeSet::from_iter(of_key.map(|it| it["partition"].to_string()));
+            match partitions.len() {
+                0 | 1 => String::from_iter(partitions),
+                _ => "*".to_owned(),
+            }
+        });
+        assert_eq!(found.concat(), expected, "{property}");
+    }
+    broker.assert_fails(
+        "produce t -X partitioner=crc32",
+        "must be one of: random, consistent,",
     );
 }
 

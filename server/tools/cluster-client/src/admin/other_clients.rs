@@ -49,9 +49,6 @@ impl Unused {
             "partitioner.ignore.keys" if !value.eq_ignore_ascii_case("false") => {
                 Self::Refused(PLACEMENT)
             }
-            "partitioner" | "topic.partitioner" => {
-                Self::Misleading("keys are hashed with murmur2, as in the Java client")
-            }
             "key.serializer" | "value.serializer" if !keeps_bytes => {
                 Self::Misleading("to encode records, use `produce` with --schema or --key-schema")
             }

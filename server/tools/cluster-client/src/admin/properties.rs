@@ -182,7 +182,7 @@ impl ClientProperties {
     }
 
     /// The names of all properties that are set.
-    pub fn keys(&self) -> impl Iterator<Item = &str> {
+    pub fn keys(&self) -> impl DoubleEndedIterator<Item = &str> {
         self.entries.iter().map(|property| property.key.as_str())
     }
 

@@ -79,7 +79,7 @@ impl Producer {
     ) -> Result<Self, KafkaError> {
         let mut producer = Producer {
             accumulator: Accumulator::new(&config),
-            partitioner: Partitioner::new(config.batch_size),
+            partitioner: Partitioner::new(config.partitioning, config.batch_size),
             cluster: Arc::new(cluster),
             topic: topic.to_owned(),
             leaders: Vec::new(),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use highwater_storage::record_batch::Compression;
 
+use super::partitioner::Partitioning;
 use crate::admin::{ClientKind, ClientProperties, KafkaError};
 
 /// Properties that this producer knows, besides those of every client.
@@ -18,7 +19,9 @@ const KNOWN: &[&str] = &[
     "max.block.ms",
     "max.in.flight.requests.per.connection",
     "max.request.size",
+    "partitioner",
     "retries",
+    "topic.partitioner",
     "transaction.timeout.ms",
     "transactional.id",
 ];
@@ -33,6 +36,7 @@ pub struct ProducerConfig {
     /// How long a batch waits for more records.
     pub linger: Duration,
     pub compression: Compression,
+    pub(super) partitioning: Partitioning,
     /// Whether batches have sequence numbers, so that a retried batch is stored only once (KIP-98).
     pub(crate) is_idempotent: bool,
     /// The maximum number of in-flight requests per broker.
@@ -88,6 +92,7 @@ impl ProducerConfig {
                     properties.invalid("compression.type", reason)
                 })?,
             },
+            partitioning: partitioning(properties)?,
             is_idempotent,
             transactional_id: transactional_id(properties, is_idempotent)?,
             transaction_timeout_ms: properties.number("transaction.timeout.ms", 60_000)?,
@@ -102,6 +107,27 @@ impl ProducerConfig {
             retry_backoff: properties.millis("retry.backoff.ms", 100)?,
         })
     }
+}
+
+/// Parses librdkafka's `partitioner`, which may have the prefix `topic.` like all its properties of a topic.
+fn partitioning(properties: &ClientProperties) -> Result<Partitioning, KafkaError> {
+    let mut keys = properties.keys();
+    let key = keys.rfind(|key| matches!(*key, "partitioner" | "topic.partitioner"));
+    let key = key.unwrap_or("partitioner");
+    Ok(match properties.get(key).unwrap_or_default() {
+        "random" => Partitioning::Random,
+        "consistent" => Partitioning::Consistent,
+        "consistent_random" => Partitioning::ConsistentRandom,
+        "murmur2" => Partitioning::Murmur2,
+        "murmur2_random" | "" => Partitioning::Murmur2Random,
+        "fnv1a" => Partitioning::Fnv1a,
+        "fnv1a_random" => Partitioning::Fnv1aRandom,
+        _ => {
+            let reason = "String must be one of: random, consistent, consistent_random, murmur2, murmur2_random, \
+                          fnv1a, fnv1a_random";
+            return Err(properties.invalid(key, reason));
+        }
+    })
 }
 
 fn transactional_id(

@@ -1,27 +1,45 @@
 //! Which partition a record goes to.
 
+use crc::{CRC_32_ISO_HDLC, Crc};
 use highwater_wire::java::partition_of_key;
 
-/// Partitions records with a key by the key's hash. Records without a key stick to one partition for `batch.size` bytes
-/// (KIP-794), preferring partitions that have a leader.
+static CRC32: Crc<u32> = Crc::<u32>::new(&CRC_32_ISO_HDLC);
+
+/// librdkafka's partitioners. Those without `Random` in their name hash a null key as an empty one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Partitioning {
+    Random,
+    Consistent,
+    /// librdkafka's default. It takes an empty key for a null one.
+    ConsistentRandom,
+    Murmur2,
+    /// The Java client's, and the default here.
+    Murmur2Random,
+    Fnv1a,
+    Fnv1aRandom,
+}
+
+/// Partitions records by the hash of their key. The others stick to one partition for `batch.size` bytes (KIP-794),
+/// preferring partitions that have a leader.
 #[derive(Debug)]
 pub(super) struct Partitioner {
+    partitioning: Partitioning,
     batch_size: usize,
     sticky: Option<usize>,
     sticky_bytes: usize,
 }
 
 impl Partitioner {
-    pub(super) fn new(batch_size: usize) -> Self {
+    pub(super) fn new(partitioning: Partitioning, batch_size: usize) -> Self {
         Partitioner {
+            partitioning,
             batch_size,
             sticky: None,
             sticky_bytes: 0,
         }
     }
 
-    /// Chooses the partition for a record of size `bytes`. `leaders` has the leader of each partition. `random` is
-    /// called only when a new sticky partition must be chosen.
+    /// Chooses the partition for a record of size `bytes`. `leaders` has the leader of each partition.
     pub(super) fn choose(
         &mut self,
         key: Option<&[u8]>,
@@ -29,24 +47,46 @@ impl Partitioner {
         leaders: &[Option<i32>],
         random: impl FnOnce() -> u32,
     ) -> usize {
-        if let Some(key) = key {
-            return partition_of_key(key, leaders.len());
+        use Partitioning::*;
+
+        let (count, hashed) = (leaders.len().max(1), key.unwrap_or_default());
+        match (self.partitioning, key) {
+            (Consistent, _) | (ConsistentRandom, Some([_, ..])) => {
+                CRC32.checksum(hashed) as usize % count
+            }
+            (Murmur2, _) | (Murmur2Random, Some(_)) => partition_of_key(hashed, count),
+            (Fnv1a, _) | (Fnv1aRandom, Some(_)) => fnv1a(hashed) as usize % count,
+            (Random, Some(_)) => any_partition(leaders, random()),
+            _ => self.sticky(bytes, || any_partition(leaders, random())),
         }
+    }
+
+    fn sticky(&mut self, bytes: usize, next: impl FnOnce() -> usize) -> usize {
         if self.sticky_bytes >= self.batch_size {
             self.sticky = None;
             self.sticky_bytes = 0;
         }
         self.sticky_bytes += bytes;
-        *self.sticky.get_or_insert_with(|| {
-            let random = random() as usize;
-            let led = (0..leaders.len()).filter(|index| leaders[*index].is_some());
-            let led: Vec<usize> = led.collect();
-            match led.len() {
-                0 => random % leaders.len().max(1),
-                count => led[random % count],
-            }
-        })
+        *self.sticky.get_or_insert_with(next)
     }
+}
+
+/// A random partition, with a leader if any has one.
+fn any_partition(leaders: &[Option<i32>], random: u32) -> usize {
+    let led = (0..leaders.len()).filter(|index| leaders[*index].is_some());
+    let led: Vec<usize> = led.collect();
+    match led.len() {
+        0 => random as usize % leaders.len().max(1),
+        count => led[random as usize % count],
+    }
+}
+
+/// The 32-bit FNV-1a hash, made positive as Sarama and librdkafka do.
+fn fnv1a(key: &[u8]) -> u32 {
+    const OFFSET_BASIS: u32 = 0x811c_9dc5;
+    const PRIME: u32 = 0x0100_0193;
+    let step = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(PRIME);
+    (key.iter().fold(OFFSET_BASIS, step) as i32).unsigned_abs()
 }
 
 #[cfg(test)]
@@ -75,7 +115,7 @@ mod tests {
     #[test]
     fn records_without_a_key_stay_for_a_batch() {
         let leaders = [Some(1); 3];
-        let mut partitioner = Partitioner::new(100);
+        let mut partitioner = Partitioner::new(Partitioning::Murmur2Random, 100);
         assert_eq!(partitioner.choose(None, 60, &leaders, || 4), 1);
         assert_eq!(partitioner.choose(None, 60, &leaders, || 0), 1);
         assert_eq!(partitioner.choose(None, 60, &leaders, || 2), 2);
@@ -85,7 +125,7 @@ mod tests {
     #[test]
     fn partitions_with_a_leader_are_preferred_where_no_key_decides() {
         let chosen = |leaders: &[Option<i32>], key: Option<&[u8]>, random: u32| {
-            Partitioner::new(100).choose(key, 1, leaders, || random)
+            Partitioner::new(Partitioning::Murmur2Random, 100).choose(key, 1, leaders, || random)
         };
         let leaders = [None, Some(1), None, Some(2)];
         assert_eq!(

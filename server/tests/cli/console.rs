@@ -410,6 +410,45 @@ fn cursors_follow_retention_and_the_tail_never_falls_behind() {
 }
 
 #[test]
+fn eight_bytes_are_decoded_only_in_a_topic_with_a_subject() {
+    let (_reserved, registry) = reserve_port();
+    let console = Console::start(&format!(
+        "--console=PORT --schema-registry={}",
+        registry.port()
+    ));
+    let register = |subject: &str| {
+        let route = format!("POST /subjects/{subject}/versions");
+        let mut client = HttpClient::connect(&registry.to_string()).unwrap();
+        let response = client.call(&route, r#"{"schema": "\"int\""}"#).unwrap();
+        assert_eq!(response.status, 200, "{}", response.body);
+    };
+    register("ages-value");
+    // The Long 25198593, and also the int 8192 by schema 1.
+    let long = "AAAAAAGAgAE=";
+    console.ok("produce", json!({"topic": "t", "key": long, "value": long}));
+    let wanted = json!({"topic": "t", "start": "newest"});
+    let decoded = || {
+        let row = &console.ok("records", wanted.clone())["records"][0];
+        let export = console.ok("export", json!({"wanted": wanted}));
+        ["key", "value"].map(|name| {
+            let is_exported = export
+                .as_str()
+                .unwrap()
+                .contains(&format!("\"{name}\":8192"));
+            assert_eq!(
+                row[name]["decoded"].is_object(),
+                is_exported,
+                "{row} {export}"
+            );
+            is_exported
+        })
+    };
+    assert_eq!(decoded(), [false, false]);
+    register("t-value");
+    assert_eq!(decoded(), [false, true]);
+}
+
+#[test]
 fn cursors_of_an_earlier_topic_of_the_same_name_are_refused() {
     let console = Console::start("--console=PORT");
     let id = console.ok("records", json!({"topic": "t", "start": "tail"}))["topic_id"].clone();

@@ -452,9 +452,48 @@ fn a_terminal_gets_a_filters_matches_although_acls_deny_the_schemas() {
 }
 
 #[test]
+fn eight_bytes_need_a_subject_a_header_or_a_request_to_be_decoded() {
+    /// The Long 33841506, and also the string `ab` by the schema with id 2.
+    const LONG: &str = "\0\0\0\0\x02\x04ab";
+    let broker = broker(BUILT_IN);
+    let fields = |line: &str| broker.run(&format!("consume {line} -e -f %k|%s,"));
+    for subject in ["values-value", "keys-key", "named-shop.Text", "t-x-value"] {
+        register(&broker, subject, 2, "AVRO", r#""string""#);
+    }
+    for (topic, expected) in [
+        ("t", format!("{LONG}|{LONG},")),
+        ("values", format!("{LONG}|\"ab\",")),
+        ("keys", format!("\"ab\"|{LONG},")),
+        ("named", "\"ab\"|\"ab\",".to_owned()),
+    ] {
+        let line = json!({"key": LONG, "value": LONG}).to_string();
+        broker.run_with(&format!("produce {topic} --json"), line.as_bytes());
+        assert_eq!(fields(topic), expected, "{topic}");
+    }
+    broker.assert_says(
+        "consume t -e --json",
+        "",
+        0,
+        &["no subject t-key", "no subject t-value"],
+    );
+    assert_eq!(broker.records("t -e")[0]["value"], LONG);
+    assert_eq!(fields("t --filter \"ab\""), "");
+    assert_eq!(fields("t --filter \"ab\" --decode"), "\"ab\"|\"ab\",");
+
+    let header = json!({"__value_schema_id": "\0\0\0\0\x02"});
+    let copies = [
+        json!({"key": "\0\0\0\0\x02\x02a", "value": "\0\0\0\0\x02\x06abc"}),
+        json!({"key": "k", "value": "\x0eabcdefg", "headers": header}),
+    ];
+    broker.run_with("produce copy --json", json!(copies).to_string().as_bytes());
+    assert_eq!(fields("copy"), "\"a\"|\"abc\",k|\"abcdefg\",");
+}
+
+#[test]
 fn a_filter_finds_a_long_that_would_decode_and_text_from_a_utf16_file() {
     let broker = broker(BUILT_IN);
     register(&broker, "text", 2, "AVRO", r#""string""#);
+    register(&broker, "t-value", 2, "AVRO", r#""string""#);
     broker.run_with("produce t --whole", &33_841_506_i64.to_be_bytes());
     let text = "\u{feff}\"C:\\\\tmp\"\r\n".encode_utf16();
     broker.run_with(

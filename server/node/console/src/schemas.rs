@@ -37,11 +37,13 @@ pub struct NamedSchema {
     pub message: Option<String>,
 }
 
-/// Each method takes a key or value, its schema header, and the size limit of the JSON.
+/// Each method takes one of the names `TOPIC-key` and `TOPIC-value`, a key or value, its schema header, and
+/// the size limit of the JSON.
 pub trait Decode: Send {
     /// The schema, and the JSON.
     fn json(
         &mut self,
+        subject: &str,
         data: &[u8],
         header: Option<&[u8]>,
         max_bytes: usize,
@@ -49,6 +51,7 @@ pub trait Decode: Send {
     /// All that is needed to write the same bytes again, which takes longer to find.
     fn for_line(
         &mut self,
+        subject: &str,
         data: &[u8],
         header: Option<&[u8]>,
         max_bytes: usize,
@@ -110,9 +113,14 @@ pub(crate) async fn catch_up(caller: &Caller<'_>, schemas: &dyn Schemas) -> Opti
     Some(format!("The schemas may be out of date: {reason}"))
 }
 
-/// The subjects `TOPIC-key` and `TOPIC-value`, where they exist. Serializers use these by default.
+/// `TOPIC-key` and `TOPIC-value`, the subjects that serializers use by default.
+pub(crate) fn subject_names(topic: &str) -> [String; 2] {
+    FIELDS.map(|(name, _)| format!("{topic}-{name}"))
+}
+
+/// Those of the [`subject_names`] that exist.
 pub(crate) fn of_topic(schemas: &dyn Schemas, topic: &str) -> [Option<String>; 2] {
-    FIELDS.map(|(name, _)| Some(format!("{topic}-{name}")).filter(|it| schemas.is_live(it)))
+    subject_names(topic).map(|name| Some(name).filter(|it| schemas.is_live(it)))
 }
 
 /// The rows of a topic's subjects, or `null` if the caller cannot use schemas.

@@ -124,11 +124,12 @@ struct Decoding(Decoder);
 impl Decode for Decoding {
     fn json(
         &mut self,
+        subject: &str,
         data: &[u8],
         header: Option<&[u8]>,
         max_bytes: usize,
     ) -> Decoded<(NamedSchema, String)> {
-        let decoded = self.0.decode(data, header, max_bytes)?;
+        let decoded = self.0.decode_unasked(subject, data, header, max_bytes)?;
         let decoded = decoded.map_err(|it| it.reason.to_string());
         Some(decoded.map(|it| {
             let (id, message) = (it.id, it.encoder.message);
@@ -138,11 +139,12 @@ impl Decode for Decoding {
 
     fn for_line(
         &mut self,
+        subject: &str,
         data: &[u8],
         header: Option<&[u8]>,
         max_bytes: usize,
     ) -> Decoded<json_lines::Decoded> {
-        let decoded = self.0.decode(data, header, max_bytes)?;
+        let decoded = self.0.decode_unasked(subject, data, header, max_bytes)?;
         let decoded = decoded.map_err(|it| it.reason.to_string());
         Some(decoded.map(|it| highwater_schema_files::json_lines::for_line(it, data)))
     }

@@ -197,6 +197,10 @@ pub enum Error {
     UnknownGuid,
     #[error("schema {id}: {cause}")]
     Undecodable { id: i32, cause: formats::Error },
+    #[error(
+        "eight bytes may be a plain Long, as there is no subject {0}; `consume --decode` decodes them"
+    )]
+    MayBeLong(String),
 }
 
 impl Error {
@@ -207,7 +211,9 @@ impl Error {
             | InvalidValue(_) => Code::BadRequest,
             NoRoute { .. } | InvalidId => Code::NoRoute,
             WrongMethod { .. } => Code::WrongMethod,
-            NoBody | UnsupportedParameter(_) | Undecodable { .. } => Code::Unprocessable,
+            NoBody | UnsupportedParameter(_) | Undecodable { .. } | MayBeLong(_) => {
+                Code::Unprocessable
+            }
             NoSubject(_) | NoSettingToDelete(_) => Code::NoSubject,
             NoVersion(_) => Code::NoVersion,
             NoSchema | UnknownId(_) | UnknownGuid => Code::NoSchema,

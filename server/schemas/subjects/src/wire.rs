@@ -43,7 +43,7 @@ pub struct Decoded {
 #[non_exhaustive]
 pub struct Undecoded {
     pub reason: Error,
-    /// Newer [`Subjects`] may have the schema.
+    /// Newer [`Subjects`] may have the schema, or the subject.
     pub is_unknown_schema: bool,
 }
 
@@ -77,6 +77,27 @@ impl Decoder {
             reason,
             is_unknown_schema: version.is_none(),
         }))
+    }
+
+    /// As [`decode`](Self::decode), for a reader who has not said that `data` has a schema. `subject` is `TOPIC-key`
+    /// or `TOPIC-value`, which need not exist.
+    ///
+    /// Many a Long has the bytes of a short record, so eight bytes need a header or a subject to vouch for them.
+    pub fn decode_unasked(
+        &mut self,
+        subject: &str,
+        data: &[u8],
+        header: Option<&[u8]>,
+        max_bytes: usize,
+    ) -> Option<Result<Decoded, Undecoded>> {
+        let may_be_long = data.len() == size_of::<i64>() && !Self::is_framed(&[], header);
+        Some(match self.decode(data, header, max_bytes)? {
+            Ok(it) if may_be_long && !self.subjects.expects(subject, it.id) => Err(Undecoded {
+                reason: Error::MayBeLong(subject.to_owned()),
+                is_unknown_schema: true,
+            }),
+            decoded => decoded,
+        })
     }
 
     /// As [`Encoder::new`], with this decoder's subjects and limit on memory.
@@ -250,6 +271,17 @@ impl Encoder {
 }
 
 impl Subjects {
+    /// Whether `subject`, which is `TOPIC-key` or `TOPIC-value`, exists, or else `TOPIC-RECORD` has the schema `id`, as
+    /// under the serializers' TopicRecordNameStrategy.
+    fn expects(&self, subject: &str, id: i32) -> bool {
+        let topic = subject.rsplit_once('-').map(|(topic, _)| topic);
+        let is_of_record = |version: &Version| match version.subject.rsplit_once('-') {
+            None | Some((_, "key" | "value")) => false,
+            Some((prefix, _)) => Some(prefix) == topic,
+        };
+        self.versions(subject).next().is_some() || self.linked(Link::Id(id)).any(is_of_record)
+    }
+
     /// The id of a schema with this guid. That is `preferred`, if it is among several.
     pub fn id_of(&self, guid: uuid::Uuid, preferred: Option<i32>) -> Option<i32> {
         let ids = self.linked(Link::Guid(guid)).map(|it| it.id);

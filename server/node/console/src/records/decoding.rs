@@ -35,7 +35,9 @@ pub(super) enum Outcome {
 /// Decodes the records of one call.
 pub(super) struct Decoding {
     schemas: Arc<dyn Schemas>,
-    /// The topic's subjects for keys and for values.
+    /// The names of the topic's subjects for keys and for values.
+    subject_names: [String; 2],
+    /// Those that exist.
     subjects: [Option<String>; 2],
     /// `None` if the caller may not read schemas.
     decoder: Option<Mutex<Box<dyn Decode>>>,
@@ -54,6 +56,7 @@ impl Decoding {
         let is_allowed = caller.may_read(schemas::TOPIC);
         Decoding {
             schemas: Arc::clone(schemas),
+            subject_names: schemas::subject_names(topic),
             subjects: schemas::of_topic(&**schemas, topic).map(|it| it.filter(|_| is_allowed)),
             decoder: is_allowed.then(|| schemas.decoder().into()),
             is_used: AtomicBool::new(false),
@@ -80,21 +83,22 @@ impl Decoding {
             if header.is_none() && is_whole_match(excerpt) {
                 return None;
             }
-            let subject = &self.subjects[usize::from(kind == FieldKind::Value)];
+            let index = usize::from(kind == FieldKind::Value);
             let has_all_headers = record.headers.len() == record.header_count;
-            let mut outcome = match self.decode(&field.start, field.size, header, Decode::json) {
-                None => {
-                    return subject
-                        .clone()
-                        .filter(|_| has_all_headers)
-                        .map(Outcome::Missing);
-                }
-                Some(Ok((schema, json))) => {
-                    let (size, start) = (json.len(), json.into());
-                    Outcome::Json(schema, Field { start, size })
-                }
-                Some(Err(failed)) => failed,
-            };
+            let mut outcome =
+                match self.decode(index, &field.start, field.size, header, Decode::json) {
+                    None => {
+                        return self.subjects[index]
+                            .clone()
+                            .filter(|_| has_all_headers)
+                            .map(Outcome::Missing);
+                    }
+                    Some(Ok((schema, json))) => {
+                        let (size, start) = (json.len(), json.into());
+                        Outcome::Json(schema, Field { start, size })
+                    }
+                    Some(Err(failed)) => failed,
+                };
             if let Outcome::Json(_, json) = &mut outcome {
                 if let Some(searcher) = searcher {
                     searcher.take(kind, &json.start, true);
@@ -116,30 +120,36 @@ impl Decoding {
 
     /// The JSON of a whole record's key and value, where they decode.
     pub(super) fn whole(&self, record: &Record) -> [Option<json_lines::Decoded>; 2] {
-        [(&record.key, KEY_HEADER), (&record.value, VALUE_HEADER)].map(|(data, name)| {
+        [
+            (0, &record.key, KEY_HEADER),
+            (1, &record.value, VALUE_HEADER),
+        ]
+        .map(|(index, data, name)| {
             let (data, header) = (
                 data.as_ref()?,
                 record.headers.iter().rfind(|it| it.key == name),
             );
             let header = header.and_then(|it| it.value.as_deref());
-            self.decode(data, data.len(), header, Decode::for_line)?
+            self.decode(index, data, data.len(), header, Decode::for_line)?
                 .ok()
         })
     }
 
-    /// `data` is the start of a field of this `size`. `None` if it names no schema.
+    /// `data` is the start of a key (`index` 0) or value of this `size`. `None` if it names no schema.
     fn decode<T>(
         &self,
+        index: usize,
         data: &[u8],
         size: usize,
         header: Option<&[u8]>,
-        method: impl Fn(&mut (dyn Decode + 'static), &[u8], Option<&[u8]>, usize) -> Decoded<T>,
+        method: impl Fn(&mut (dyn Decode + 'static), &str, &[u8], Option<&[u8]>, usize) -> Decoded<T>,
     ) -> Option<Result<T, Outcome>> {
+        let subject = &self.subject_names[index];
         let decoded = match &self.decoder {
             _ if !self.schemas.is_framed(data, header) => return None,
             None => Err(DENIED.to_owned()),
             Some(_) if size > MAX_FIELD_BYTES => Err(TOO_LARGE.to_owned()),
-            Some(decoder) => method(&mut **decoder.lock(), data, header, MAX_JSON_BYTES)?,
+            Some(decoder) => method(&mut **decoder.lock(), subject, data, header, MAX_JSON_BYTES)?,
         };
         let may_be_plain = header.is_none() && [8, 16].contains(&size);
         self.is_used.store(true, Ordering::Relaxed);

@@ -129,14 +129,20 @@ impl Encoded {
                     return Err(Failure::invalid(text));
                 }
                 (Some(schema), _) => encode(schemas, schema, name, data)?,
-                (None, Some(subject)) => match schemas.decoder().json(data, header, MAX_JSON_BYTES)
-                {
-                    None => Some(format!(
-                        "The {name} has no schema, but the subject {subject} exists."
-                    )),
-                    Some(Err(reason)) => Some(format!("The {name} cannot be decoded: {reason}")),
-                    Some(Ok(_)) => None,
-                },
+                (None, Some(subject)) => {
+                    match schemas
+                        .decoder()
+                        .json(subject, data, header, MAX_JSON_BYTES)
+                    {
+                        None => Some(format!(
+                            "The {name} has no schema, but the subject {subject} exists."
+                        )),
+                        Some(Err(reason)) => {
+                            Some(format!("The {name} cannot be decoded: {reason}"))
+                        }
+                        Some(Ok(_)) => None,
+                    }
+                }
                 (None, None) => None,
             };
             self.warnings.extend(warning);

@@ -83,7 +83,7 @@ impl<'a> Decoding<'a> {
             let (name, header_key) = FIELDS[index];
             let header = record.headers.iter().rfind(|it| it.key == header_key);
             let header = header.and_then(|it| it.value.as_deref());
-            match self.json(data, header).await {
+            match self.json((&partition.topic, name), data, header).await {
                 Ok(None) => {}
                 Ok(Some(decoded)) => {
                     *data = printable::lines(&decoded.json).into_owned().into();
@@ -117,7 +117,13 @@ impl<'a> Decoding<'a> {
         self.is_demanded || !is_usual && (self.search.is_some() || !is_refusal(error))
     }
 
-    async fn json(&mut self, data: &[u8], id: Option<&[u8]>) -> Result<Option<Decoded>> {
+    /// `data` is the key or the value, as `name` says, of a record of `topic`.
+    async fn json(
+        &mut self,
+        (topic, name): (&str, &str),
+        data: &[u8],
+        id: Option<&[u8]>,
+    ) -> Result<Option<Decoded>> {
         let is_plain = || id.is_none() && self.search.is_some_and(|it| is_sought(data, it));
         if self.is_on == Some(false) || !Decoder::is_framed(data, id) || is_plain() {
             return Ok(None);
@@ -156,7 +162,12 @@ impl<'a> Decoding<'a> {
                 Err(_) => {}
             }
         }
-        let mut decoded = self.decoder.decode(data, id, MAX_JSON_BYTES);
+        let subject = (!self.is_demanded).then(|| format!("{topic}-{name}"));
+        let decode = |decoder: &mut Decoder| match &subject {
+            Some(subject) => decoder.decode_unasked(subject, data, id, MAX_JSON_BYTES),
+            None => decoder.decode(data, id, MAX_JSON_BYTES),
+        };
+        let mut decoded = decode(&mut self.decoder);
         let is_unknown = matches!(&decoded, Some(Err(it)) if it.is_unknown_schema);
         if is_unknown && !std::mem::replace(&mut self.is_caught_up, true) {
             let read = Box::pin(schemas.catch_up()).await;
@@ -167,7 +178,7 @@ impl<'a> Decoding<'a> {
             }
             if read.context(UNREADABLE)? {
                 self.decoder = Decoder::new(schemas.subjects.clone());
-                decoded = self.decoder.decode(data, id, MAX_JSON_BYTES);
+                decoded = decode(&mut self.decoder);
             }
         }
         decoded.transpose().map_err(|it| it.reason.into())

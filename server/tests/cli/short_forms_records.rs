@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use test_kit::wait::until;
 
 use super::child::{RunToEnd as _, Running};
-use super::process::{highwater, stderr};
+use super::process::{highwater, printed, stderr};
 use super::short_forms::Broker;
 use super::short_forms_schemas::{BUILT_IN, broker as broker_with_schemas, register};
 
@@ -101,6 +101,76 @@ fn consume_names_a_missing_topic_and_waits_without_creating_it() {
         0,
         &["`)` is missing", "none of the 1"],
     );
+}
+
+#[test]
+fn consume_reads_committed_records_and_names_an_open_transaction() {
+    let cluster = EmbeddedCluster::start(1).unwrap();
+    cluster.create_topic("t", Some(1), None, &[]).unwrap();
+    let server = cluster.bootstrap_servers();
+    // The size of a value tells which step has written it.
+    let producer = |size: usize, options: &str| {
+        format!(
+            "producer-perf-test --bootstrap-server {server} --topic t --num-records 1 --throughput -1 \
+             --record-size {size}{options}"
+        )
+    };
+    let leave_open = |size: usize| {
+        cluster
+            .hold_requests(Requests::of("EndTxn"), When::Before)
+            .unwrap();
+        let line = producer(size, " --transactional-id a");
+        let running = Running::spawn(&mut highwater(&Vec::from_iter(line.split(' '))));
+        cluster.wait_for_held_requests(1).unwrap();
+        drop(running);
+        cluster.drop_requests().unwrap();
+    };
+    let consume = |options: &str| {
+        let line = format!("consume t -b {server} -f %S {options}");
+        let output = highwater(&Vec::from_iter(line.split(' '))).run_to_end();
+        assert!(output.status.success(), "{output:?}");
+        let is_named = stderr(&output).contains("open transaction, at offset 4 of t-0.");
+        (String::from_utf8(output.stdout).unwrap(), is_named)
+    };
+    printed(&producer(1, "")).unwrap();
+    leave_open(2);
+    cluster.expire_transaction("a").unwrap();
+    printed(&producer(3, "")).unwrap();
+    assert_eq!(consume("-e"), ("13".to_owned(), false));
+    leave_open(4);
+    printed(&producer(5, "")).unwrap();
+    for (options, sizes, is_named) in [
+        ("-e", "13", true),
+        ("-e -g g", "13", true),
+        ("--last 2", "13", true),
+        ("--since 1h -e", "13", true),
+        ("-o e@2999-01-01", "13", true),
+        ("-o e@0", "", false),
+        ("-n 2", "13", false),
+        ("-e --isolation-level read_uncommitted", "12345", false),
+        ("-e -X isolation.level=read_uncommitted", "12345", false),
+    ] {
+        assert_eq!(consume(options), (sizes.to_owned(), is_named), "{options}");
+    }
+    let kafkas = format!(
+        "console-consumer --bootstrap-server {server} --topic t --from-beginning --max-messages 5"
+    );
+    assert_eq!(printed(&kafkas).unwrap().lines().count(), 5);
+
+    // A start after all records also lies after those that the transaction hides.
+    cluster.clear_requests();
+    let line = format!("consume t -b {server} -f %S -n 1 --since 2999-01-01");
+    let mut tail = Running::spawn(&mut highwater(&Vec::from_iter(line.split(' '))));
+    until("the tail has found its start", || {
+        let requests = cluster.requests();
+        requests
+            .iter()
+            .skip_while(|it| it.api != "ListOffsets")
+            .any(|it| it.api == "Fetch")
+    });
+    cluster.expire_transaction("a").unwrap();
+    printed(&producer(6, "")).unwrap();
+    assert_eq!(tail.output().stdout, b"6");
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Reading between offsets that the caller has chosen.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
+use highwater_fetched::replay::READ_COMMITTED;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
 use tokio::time::{Instant, sleep};
@@ -17,6 +17,8 @@ use crate::admin::{
 };
 use crate::warnings::warn;
 
+const READ_UNCOMMITTED: i8 = 0;
+
 /// One offset for each partition.
 pub type Offsets = BTreeMap<TopicPartition, i64>;
 
@@ -25,6 +27,23 @@ pub type Offsets = BTreeMap<TopicPartition, i64>;
 pub struct Bounds {
     pub starts: Offsets,
     pub ends: Offsets,
+    /// The ends that a `read_uncommitted` consumer would have.
+    high_watermarks: Offsets,
+}
+
+impl Bounds {
+    /// Ends each partition at its offset in `limits`, unless it ends earlier.
+    pub fn limit(&mut self, limits: &Offsets) {
+        for (partition, end) in self.ends.iter_mut().chain(&mut self.high_watermarks) {
+            *end = *limits.get(partition).unwrap_or(end).min(end);
+        }
+    }
+
+    /// The ends at which an open transaction begins, and so hides the later records.
+    pub fn open_transactions(&self) -> impl Iterator<Item = (&TopicPartition, &i64)> {
+        let ends = self.ends.iter().zip(self.high_watermarks.values());
+        ends.filter_map(|(end, high_watermark)| (end.1 < high_watermark).then_some(end))
+    }
 }
 
 /// What a consumer tracks in order to decide whether it can still reach its end offsets.
@@ -68,8 +87,8 @@ impl Consumer {
     }
 
     /// Looks up the end offset of each subscribed partition, at this consumer's isolation level, and its offset at the
-    /// timestamp `since`. Without `since`, or if all records are older, the start equals the end. For a group member,
-    /// `since` defaults to the start of the log. No topic is created.
+    /// timestamp `since`. Without `since`, or if all records are older, the start is the high watermark, which may
+    /// lie beyond the end. For a group member, `since` defaults to the start of the log. No topic is created.
     ///
     /// # Errors
     /// When a topic or partition does not exist, or a leader does not answer.
@@ -81,23 +100,33 @@ impl Consumer {
                 "The partition {partition} has no leader; waiting for one."
             ));
         }
-        let level = i8::from(self.config.is_read_committed);
-        let cluster = &self.cluster;
+        let (cluster, is_read_committed) = (&self.cluster, self.config.is_read_committed);
         let listed =
-            cluster.ask_leaders::<Range<i64>>("listOffsets", partitions, async |leader, led| {
+            cluster.ask_leaders::<[i64; 3]>("listOffsets", partitions, async |leader, led| {
                 let client = cluster.client(leader).await?;
-                let ends = offsets_of(&client, led, LATEST, level).await?;
+                // Asked first, so that only an open transaction, and no new record, puts it beyond the end.
+                let high_watermarks = offsets_of(&client, led, LATEST, READ_UNCOMMITTED).await?;
+                let mut ends = match is_read_committed {
+                    true => offsets_of(&client, led, LATEST, READ_COMMITTED).await?,
+                    false => BTreeMap::new(),
+                };
                 let mut starts = match since {
-                    Some(timestamp) => offsets_of(&client, led, timestamp, level).await?,
+                    Some(timestamp) => {
+                        offsets_of(&client, led, timestamp, READ_UNCOMMITTED).await?
+                    }
                     None => BTreeMap::new(),
                 };
                 let mut ranges = BTreeMap::new();
-                for (partition, end) in ends {
-                    let range = match (starts.remove(&partition), end) {
-                        (_, Err(error)) | (Some(Err(error)), _) => Err(error),
-                        (Some(Ok(start @ 0..)), Ok(end)) => Ok(start..end),
-                        (_, Ok(end)) => Ok(end..end),
-                    };
+                for (partition, high_watermark) in high_watermarks {
+                    let range = high_watermark.and_then(|high_watermark| {
+                        let end = ends.remove(&partition).unwrap_or(Ok(high_watermark))?;
+                        let start = starts.remove(&partition).transpose()?.filter(|it| *it >= 0);
+                        Ok([
+                            start.unwrap_or(high_watermark.max(end)),
+                            end,
+                            high_watermark,
+                        ])
+                    });
                     ranges.insert(partition, range);
                 }
                 Ok(ranges)
@@ -105,12 +134,13 @@ impl Consumer {
         let ranges = listed.await?;
         let mut bounds = Bounds::default();
         for (partition, range) in ranges {
-            let range = range?;
-            if range.is_empty() {
+            let [start, end, high_watermark] = range?;
+            if start >= end {
                 self.bounded.empty.insert(partition.clone());
             }
-            bounds.starts.insert(partition.clone(), range.start);
-            bounds.ends.insert(partition, range.end);
+            bounds.starts.insert(partition.clone(), start);
+            bounds.ends.insert(partition.clone(), end);
+            bounds.high_watermarks.insert(partition, high_watermark);
         }
         Ok(bounds)
     }

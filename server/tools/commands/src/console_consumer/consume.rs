@@ -87,6 +87,8 @@ pub(crate) async fn run(
     let ConsumeArguments { last, since, .. } = arguments;
     let (start, until) = offset::range(&arguments.offset)?;
     let mut plan = console.plan_from(start)?;
+    plan.properties
+        .set_default("isolation.level", "read_committed");
     let has_group = plan.properties.get("group.id").is_some();
     let is_placed = last.is_some() || since.is_some();
     ensure!(
@@ -158,12 +160,13 @@ pub(crate) async fn run(
         timeout: console.common.timeout(),
         last: None,
     };
+    let mut early_end = None;
     if exits || is_placed || start.is_some() {
         let timestamp = match start {
             Some(Start::Since(time)) => Some(time),
             _ => (is_placed || start.is_some()).then_some(EARLIEST),
         };
-        let bounds = selection.bounds(timestamp).await?;
+        let mut bounds = selection.bounds(timestamp).await?;
         if bounds.ends.is_empty() && (exits || is_placed) {
             warn("No topic matches --include.");
         }
@@ -178,13 +181,12 @@ pub(crate) async fn run(
                 .seek(&start.within(&bounds, plan.is_reset_chosen)),
             _ => {}
         }
-        match until {
-            Some(time) => {
-                let ends = selection.bounds(Some(time)).await?.starts;
-                selection.consumer.stop_at(ends);
-            }
-            None if exits => selection.consumer.stop_at(bounds.ends),
-            None => {}
+        if until.is_some() {
+            bounds.limit(&selection.bounds(until).await?.starts);
+        }
+        early_end = of_open_transactions(&bounds);
+        if exits {
+            selection.consumer.stop_at(bounds.ends);
         }
     }
     let printer = Printer {
@@ -193,6 +195,9 @@ pub(crate) async fn run(
         on_error: console.more.skip_message_on_error.then_some("skipping"),
     };
     let printed = printer.print(&mut selection, out).await;
+    if let Some(warning) = early_end.filter(|_| selection.is_at_its_end()) {
+        warn(&warning);
+    }
     if let Some(count @ 1..) = selection.misses {
         warn(&format!(
             "The filter matches none of the {count} records that were read."
@@ -207,6 +212,20 @@ pub(crate) async fn run(
         ),
         result => result,
     }
+}
+
+/// The warning that open transactions end the reading early, if they do.
+fn of_open_transactions(bounds: &Bounds) -> Option<String> {
+    let mut open = bounds.open_transactions();
+    let (partition, offset) = open.next()?;
+    let others = match open.count() {
+        0 => String::new(),
+        count => format!(" and in {count} more of the partitions"),
+    };
+    Some(format!(
+        "Stopped at an open transaction, at offset {offset} of {partition}{others}. The later records can be read \
+         when it has ended, or with --isolation-level read_uncommitted."
+    ))
 }
 
 /// The records that the options ask for.

@@ -39,7 +39,7 @@ pub(crate) struct Consume {
     #[arg(short, long)]
     partition: Option<i32>,
 
-    /// Isolation level: read_committed skips the records of open and aborted transactions
+    /// Isolation level: read_uncommitted includes the records of open and aborted transactions [default: read_committed]
     #[arg(long, value_name = "LEVEL")]
     isolation_level: Option<String>,
 

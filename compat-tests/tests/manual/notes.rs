@@ -180,7 +180,7 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/tools.md", "highwater topics alter ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater topics describe ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater topics delete ", With(DEFAULT_BROKER)),
-    ("docs/tools.md", "echo 'alice:", With(DEFAULT_BROKER)),
+    ("docs/tools.md", "echo '", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater consume ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater groups ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater configs --alter --user alice --add-config 'SCRAM", After(SECURED_BROKER)),

@@ -10,9 +10,9 @@ use super::message;
 use super::signed::ClaimRules;
 use super::unsecured::UnsecuredValidator;
 use crate::error::SaslError;
-use crate::jaas::{self, JaasEntry};
+use crate::jaas::JaasEntry;
 use crate::mechanism::Mechanism;
-use crate::settings::{self, SERVER_HANDLER, Settings};
+use crate::settings::{self, JAAS_CONFIG, SERVER_HANDLER, Settings};
 use crate::step::{Step, for_log};
 use crate::used_credential::{Basis, UsedCredential};
 
@@ -43,7 +43,15 @@ impl OAuthServer {
             None => settings::text(settings, JWKS_URL).is_some(),
         };
         if !is_signed {
-            let entry = entry.ok_or_else(|| jaas::missing(Mechanism::OAuthBearer, ""))?;
+            let entry = entry.filter(|entry| entry.options_with("unsecured").next().is_some());
+            let entry = entry.ok_or_else(|| {
+                let ways = format!(
+                    "OAUTHBEARER would accept unsigned tokens, which anybody can write. To require signed tokens, \
+                     set {JWKS_URL}. To accept unsigned ones for development, give the listener's JAAS entry an \
+                     option such as unsecuredLoginStringClaim_sub=\"admin\""
+                );
+                SaslError::new(JAAS_CONFIG, ways)
+            })?;
             return Ok(Self(Validator::Unsecured(UnsecuredValidator::new(entry)?)));
         }
         let validators = ["DefaultJwtValidator", "BrokerJwtValidator"];

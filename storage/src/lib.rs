@@ -77,6 +77,7 @@ mod segment;
 pub mod types;
 mod upkeep;
 
+pub use checkpoint::file as small_file;
 pub use errors::{AppendError, ReadError, RecordError, StorageError};
 pub use highwater_host::read_errors::{check_intact, write_intact};
 #[doc(hidden)]

@@ -41,7 +41,7 @@ fn its_topics_get_three_replicas() {
         &format!("SCRAM-SHA-256=[name=admin,password={SECRET}]\r\n"),
     );
     let client = example("a Java client needs")
-        .replace("highwater-data", "certs")
+        .replace("secured/", "certs/")
         .replace("alice-secret", SECRET)
         .replace("alice", "admin");
     write("admin", &client);

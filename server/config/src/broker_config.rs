@@ -9,7 +9,7 @@ use highwater_types::log_config::{ConfigError as TopicConfigError, LogConfig, TO
 use crate::authorizer::{AuthorizerConfig, authorizer_config};
 use crate::consumer_groups::consumer_group_config;
 use crate::error::ConfigError;
-use crate::http::{HttpAddress, HttpSecurityConfig, http_addresses};
+use crate::http::{HTTP_LISTENERS, HttpAddress, HttpSecurityConfig, http_addresses};
 use crate::keys;
 use crate::layers::Layers;
 use crate::listeners::{ListenerConfig, ListenerKeys, Listeners};
@@ -93,19 +93,20 @@ macro_rules! broker_config {
                 let log_dirs = log_dirs(layers)?;
                 let listeners = listeners(layers, &quorum)?;
                 let is_alone = quorum.is_quorum_of_one();
+                let security = SecurityConfig::from_layers(layers, &listeners, is_alone)?;
                 let config = BrokerConfig {
                     max_connections_per_ip_overrides: connection_overrides(layers, &mut objections)?,
-                    http_listeners: http_addresses(layers, "http.listeners")?,
+                    http_listeners: http_addresses(layers, HTTP_LISTENERS)?,
                     topic_defaults: topic_defaults(layers, &mut objections)?,
                     $($($field: layers.get($key)?,)?)*
-                    security: SecurityConfig::from_layers(layers, &listeners, is_alone)?,
+                    http_security: HttpSecurityConfig::from_layers(layers, security.has_tls())?,
+                    security,
                     listener_limits: listener_limits(layers, &listeners),
                     quorum,
                     listeners: listeners.broker,
                     controller_listeners: listeners.controller,
                     inter_broker_listener_name: listeners.inter_broker_name,
                     log_dirs,
-                    http_security: HttpSecurityConfig::from_layers(layers)?,
                     consumer_groups: consumer_group_config(layers)?,
                     authorizer: authorizer_config(layers)?,
                     inter_broker_security: ClientSecurity::default(),

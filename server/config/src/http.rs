@@ -1,15 +1,18 @@
 //! The keys of the HTTP port.
 
 use std::fmt;
-use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
 
 use crate::error::ConfigError;
 use crate::keys;
 use crate::layers::{Entries, Layers};
 use crate::security::SecuritySettings;
 
-const LISTENERS: &str = "http.listeners";
+/// The setting with the addresses of the console, the metrics and the health probes.
+pub const HTTP_LISTENERS: &str = "http.listeners";
+/// The setting in which `--sasl` hands its users to the HTTP ports.
+pub const HTTP_SASL_USERS: &str = "http.sasl.users";
 const HTTPS: &str = "https://";
 const USERNAME: &str = "http.username";
 const PASSWORD: &str = "http.password";
@@ -22,19 +25,79 @@ pub struct HttpAddress {
     pub port: u16,
 }
 
-/// TLS and login of the HTTP port.
+impl HttpAddress {
+    pub fn is_loopback(&self) -> bool {
+        let is_local = |ip: IpAddr| ip.to_canonical().is_loopback();
+        self.host == "localhost" || self.host.parse().is_ok_and(is_local)
+    }
+}
+
+/// Who may use the HTTP port or the schema registry. Each of `basic` is `user:password`.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub enum HttpLogin {
+    #[default]
+    Anybody,
+    /// Passwords or a token that are set for the port.
+    Own {
+        basic: Vec<String>,
+        token_file: Option<PathBuf>,
+    },
+    /// The users of `--sasl`, where no login is set for the port.
+    SaslUsers {
+        basic: Vec<String>,
+        /// Whether the node's listeners have TLS. These passwords must then not cross a network without it.
+        needs_tls: bool,
+    },
+}
+
+impl HttpLogin {
+    fn from_layers(layers: &Layers<'_>, has_tls: bool) -> Result<Self, ConfigError> {
+        let basic = Vec::from_iter(basic_login(layers, USERNAME, PASSWORD)?);
+        let token_file = layers.text("http.bearer.token.file");
+        let token_file = token_file.map(|path| path.trim().into());
+        if !basic.is_empty() || token_file.is_some() {
+            return Ok(Self::Own { basic, token_file });
+        }
+        let Some(users) = layers.text(HTTP_SASL_USERS) else {
+            return Ok(Self::Anybody);
+        };
+        let basic = Vec::from_iter(users.split('\n').map(str::to_owned));
+        let has_password = |user: &String| user.split_once(':').is_some_and(|it| !it.1.is_empty());
+        if !basic.iter().all(has_password) {
+            let text = format!("{HTTP_SASL_USERS}: USER:PASSWORD is expected on each line");
+            return Err(ConfigError::Conflict(text));
+        }
+        Ok(Self::SaslUsers {
+            basic,
+            needs_tls: has_tls,
+        })
+    }
+
+    pub fn basic(&self) -> &[String] {
+        match self {
+            Self::Anybody => &[],
+            Self::Own { basic, .. } | Self::SaslUsers { basic, .. } => basic,
+        }
+    }
+
+    pub fn token_file(&self) -> Option<&Path> {
+        match self {
+            Self::Own { token_file, .. } => token_file.as_deref(),
+            Self::Anybody | Self::SaslUsers { .. } => None,
+        }
+    }
+}
+
+/// TLS and login of the HTTP port or the schema registry.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct HttpSecurityConfig {
-    /// The places in `http.listeners` that begin with `https://`.
+    /// The places among its addresses that begin with `https://`.
     pub https: Vec<usize>,
     /// Key store, versions and suites of those, under Kafka's `ssl.*` names.
     pub tls: SecuritySettings,
     /// Whether the key store is that of `http.ssl.*`.
     pub has_own_key_store: bool,
-    /// `http.username` and `http.password`, with a colon between them.
-    pub basic: Option<String>,
-    /// `http.bearer.token.file`.
-    pub token_file: Option<PathBuf>,
+    pub login: HttpLogin,
 }
 
 impl fmt::Debug for HttpSecurityConfig {
@@ -46,12 +109,25 @@ impl fmt::Debug for HttpSecurityConfig {
 }
 
 impl HttpSecurityConfig {
-    /// Whether a password or a token is set.
     pub fn needs_login(&self) -> bool {
-        self.basic.is_some() || self.token_file.is_some()
+        self.login != HttpLogin::Anybody
     }
 
-    pub(crate) fn from_layers(layers: &Layers<'_>) -> Result<Self, ConfigError> {
+    /// Whether the address at this place serves only the probes, because its login would send a password of `--sasl`
+    /// over the network in the clear.
+    pub fn is_closed(&self, index: usize, is_loopback: bool) -> bool {
+        let needs_tls = matches!(
+            self.login,
+            HttpLogin::SaslUsers {
+                needs_tls: true,
+                ..
+            }
+        );
+        needs_tls && !is_loopback && !self.https.contains(&index)
+    }
+
+    /// `has_tls` says whether a listener of the node has.
+    pub(crate) fn from_layers(layers: &Layers<'_>, has_tls: bool) -> Result<Self, ConfigError> {
         let given = |key: &str| {
             layers
                 .text(key)
@@ -83,13 +159,10 @@ impl HttpSecurityConfig {
         }));
 
         Ok(Self {
-            https: https_places(layers, LISTENERS)?,
+            https: https_places(layers, HTTP_LISTENERS)?,
             tls: SecuritySettings(tls),
             has_own_key_store,
-            basic: basic_login(layers, USERNAME, PASSWORD)?,
-            token_file: layers
-                .text("http.bearer.token.file")
-                .map(|path| path.trim().into()),
+            login: HttpLogin::from_layers(layers, has_tls)?,
         })
     }
 }
@@ -172,7 +245,7 @@ mod tests {
         let given: Entries = given
             .map(|(key, value)| (key.into(), value.into()))
             .collect();
-        HttpSecurityConfig::from_layers(&Layers(vec![&given]))
+        HttpSecurityConfig::from_layers(&Layers(vec![&given]), true)
     }
 
     #[test]
@@ -187,10 +260,15 @@ mod tests {
 
     #[test]
     fn a_login_without_a_password_is_refused() {
-        assert_eq!(config("http.password=p").unwrap().basic.unwrap(), "admin:p");
+        assert_eq!(
+            config("http.password=p").unwrap().login.basic(),
+            ["admin:p"]
+        );
         for given in [
             "http.password=",
             "http.username=a",
+            "http.sasl.users=",
+            "http.sasl.users=a:",
             "http.username=a:b http.password=p",
         ] {
             assert!(config(given).is_err(), "{given}");

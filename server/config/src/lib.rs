@@ -89,7 +89,7 @@ pub use given::{Origin, Sources};
 pub use group_settings::{GROUP_KEYS, GroupKey};
 #[doc(hidden)]
 pub use group_settings::{group_keys, validate_group};
-pub use http::{HttpAddress, HttpSecurityConfig};
+pub use http::{HTTP_LISTENERS, HTTP_SASL_USERS, HttpAddress, HttpLogin, HttpSecurityConfig};
 #[doc(hidden)]
 pub use initial_data::{INITIAL_RECORDS, INITIAL_SCHEMAS, InitialRecords};
 #[doc(hidden)]
@@ -114,8 +114,8 @@ pub use roles::{MAX_VOTERS, ProcessRoles, QuorumConfig, QuorumVoter, parse_voter
 pub use schema_registry::{REGISTRY_LISTENERS, SchemaRegistryConfig};
 pub use secret::Secret;
 pub use security::{
-    ListenerSecurityConfig, MechanismConfig, OutgoingSecurityConfig, SecurityConfig,
-    SecuritySettings,
+    ListenerSecurityConfig, MechanismConfig, OutgoingSecurityConfig, SECURITY_DOWNGRADE,
+    SecurityConfig, SecuritySettings,
 };
 pub use static_config::StaticConfig;
 pub use value::{ConfigType, ConfigValue};

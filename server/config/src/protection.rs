@@ -13,19 +13,19 @@ use strsim::levenshtein;
 use crate::broker_config::BrokerConfig;
 use crate::environment::environment_properties;
 use crate::error::{ConfigError, Findings};
+use crate::http::HttpLogin;
 use crate::keys;
 use crate::layers::Entries;
 use crate::listeners::{ListenerConfig, SecurityProtocol};
 use crate::properties::read_properties_file;
 use crate::providers::has_reference;
 use crate::schema_registry::PASSWORD as REGISTRY_PASSWORD;
-use crate::security::{CLIENT_AUTH, JAAS_CONFIG, MECHANISMS};
+use crate::security::{CLIENT_AUTH, JAAS_CONFIG, JWKS, MECHANISMS};
 use crate::stray_keys::listener_names;
 
 const AUTHORIZER: &str = "authorizer.class.name";
 const REAUTH: &str = "connections.max.reauth.ms";
 const HANDLER: &str = "sasl.server.callback.handler.class";
-const JWKS: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
 const HTTP_PASSWORD: &str = "http.password";
@@ -254,7 +254,7 @@ impl Protection<'_> {
         }
         if key.starts_with("http.") {
             return (self.config.http_listeners.is_empty() && !has_registry)
-                || self.config.http_security.needs_login();
+                || matches!(self.config.http_security.login, HttpLogin::Own { .. });
         }
         if scope == ["http"] {
             return key != CLIENT_AUTH;

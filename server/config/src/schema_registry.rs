@@ -6,7 +6,7 @@ use std::fmt;
 
 use crate::console::principal_refusal;
 use crate::error::{ConfigError, Findings};
-use crate::http::{HttpAddress, basic_login, http_addresses, https_places};
+use crate::http::{HttpAddress, HttpLogin, basic_login, http_addresses, https_places};
 use crate::layers::Layers;
 use crate::{BrokerConfig, HttpSecurityConfig, StaticConfig};
 
@@ -29,7 +29,7 @@ pub struct SchemaRegistryConfig {
     pub principal: Option<String>,
     pub max_bytes: Option<usize>,
     /// The user and the password that open only the registry, with a colon between them.
-    pub login: Option<String>,
+    login: Option<String>,
     /// The name of the default compatibility level, if one is set.
     pub compatibility_level: Option<String>,
     /// The keys of the login that have a value although the registry is off.
@@ -69,12 +69,35 @@ impl SchemaRegistryConfig {
         })
     }
 
-    fn shares_secret_with(&self, http: &HttpSecurityConfig) -> bool {
-        let [own, other] = [&self.login, &http.basic].map(|login| {
-            let (_user, password) = login.as_ref()?.split_once(':')?;
+    /// TLS and login of the registry on this node. The login of the HTTP port opens it too.
+    pub fn security(&self, config: &BrokerConfig) -> HttpSecurityConfig {
+        let http = &config.http_security;
+        let mut basic = Vec::from_iter(self.login.clone());
+        if let HttpLogin::Own { basic: of_http, .. } = &http.login {
+            basic.extend_from_slice(of_http);
+        }
+        let login = if basic.is_empty() {
+            http.login.clone()
+        } else {
+            // Beside a password, the token is only for monitoring, as it is in the console.
+            HttpLogin::Own {
+                basic,
+                token_file: None,
+            }
+        };
+        HttpSecurityConfig {
+            https: self.https.clone(),
+            login,
+            ..http.clone()
+        }
+    }
+
+    fn shares_secret_with(&self, http: &HttpLogin) -> bool {
+        let [own, other] = [self.login.as_ref(), http.basic().first()].map(|login| {
+            let (_user, password) = login?.split_once(':')?;
             Some(password)
         });
-        http.needs_login() && (own.is_none() || own == other)
+        matches!(http, HttpLogin::Own { .. }) && (own.is_none() || own == other)
     }
 
     /// A registry needs a broker, and a principal exactly if there is an authorizer.
@@ -91,7 +114,7 @@ impl SchemaRegistryConfig {
             let refusal =
                 principal_refusal(config, "registry", REGISTRY_LISTENERS, PRINCIPAL, principal);
             findings.refusals.extend(refusal);
-            if self.shares_secret_with(&config.http_security) {
+            if self.shares_secret_with(&config.http_security.login) {
                 findings.warnings.push(format!(
                     "applications need the login of the HTTP port for the schema registry, and \
                      that login also opens the console: give them another password in {PASSWORD}"

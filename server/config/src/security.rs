@@ -12,6 +12,9 @@ use crate::keys;
 use crate::layers::{Entries, Layers};
 use crate::listeners::{Listeners, SecurityProtocol};
 
+/// The key with which a node starts without a protection that it last had.
+pub const SECURITY_DOWNGRADE: &str = "security.downgrade.enable";
+pub(crate) const JWKS: &str = "sasl.oauthbearer.jwks.endpoint.url";
 pub(crate) const JAAS_CONFIG: &str = "sasl.jaas.config";
 pub(crate) const JAAS_FILE: &str = "java.security.auth.login.config";
 pub(crate) const CLIENT_AUTH: &str = "ssl.client.auth";
@@ -125,6 +128,24 @@ impl SecurityConfig {
         let interval_ms = layers.get::<i64>("ssl.reload.interval.ms")?.unsigned_abs();
         config.reload_interval = (interval_ms > 0).then(|| Duration::from_millis(interval_ms));
         Ok(config)
+    }
+
+    /// Whether a client of this listener has to prove who it is, by SASL or by its certificate. Anybody can write an
+    /// unsigned token.
+    pub fn needs_login(&self, listener: &str) -> bool {
+        let is_proof = |it: &MechanismConfig| {
+            let has_keys = it.settings.0.get(JWKS).is_some_and(|url| !url.is_empty());
+            it.mechanism != Mechanism::OAuthBearer || has_keys
+        };
+        self.listeners.get(listener).is_some_and(|it| {
+            let client_auth = it.tls.as_ref().and_then(|tls| tls.0.get(CLIENT_AUTH));
+            it.protocol.has_sasl() && it.mechanisms.iter().all(is_proof)
+                || client_auth.is_some_and(|it| it.eq_ignore_ascii_case("required"))
+        })
+    }
+
+    pub(crate) fn has_tls(&self) -> bool {
+        self.listeners.values().any(|it| it.protocol.has_tls())
     }
 
     /// Every mechanism that the node serves or logs in with.

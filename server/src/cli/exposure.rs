@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use highwater_config::{BrokerConfig, ConsoleAccess, DynamicConfig};
+use highwater_config::{BrokerConfig, ConsoleAccess, HttpSecurityConfig};
 
 pub(super) fn is_local(address: &SocketAddr) -> bool {
     address.ip().to_canonical().is_loopback()
@@ -14,14 +14,7 @@ pub(super) fn of_listener(
     name: &str,
     address: &SocketAddr,
 ) -> Option<String> {
-    let needs_login = config.security.listeners.get(name).is_some_and(|listener| {
-        let client_auth = listener
-            .tls
-            .as_ref()
-            .and_then(|tls| tls.0.get("ssl.client.auth"));
-        listener.protocol.has_sasl()
-            || client_auth.is_some_and(|it| it.eq_ignore_ascii_case("required"))
-    });
+    let needs_login = config.security.needs_login(name);
     let is_restricted = config.authorizer.as_ref().is_some_and(|authorizer| {
         !authorizer.allow_everyone_if_no_acl_found
             && !authorizer
@@ -39,6 +32,12 @@ pub(super) fn of_listener(
 /// A warning if the HTTP port at this place in `http.listeners` is less protected than the node.
 pub(super) fn of_http(config: &BrokerConfig, index: usize, address: &SocketAddr) -> Option<String> {
     let http = &config.http_security;
+    if http.is_closed(index, is_local(address)) {
+        return Some(format!(
+            "the HTTP port {address} serves only the probes, because the passwords of --sasl would reach it \
+             without TLS; use https:// in http.listeners, or give it a login of its own with http.password"
+        ));
+    }
     let has_security =
         !config.security.listeners.is_empty() || config.authorizer.is_some() || http.needs_login();
     let advice = match (http.https.contains(&index), http.needs_login()) {
@@ -71,17 +70,27 @@ pub(super) fn of_console(
     })
 }
 
-/// A warning if strangers can use the schema registry at this address, or overhear its password.
-pub(super) fn of_registry(config: &DynamicConfig, url: &str, at: &SocketAddr) -> Option<String> {
-    let registry = config.static_config().schema_registry().ok()?;
-    let fault = if registry.login.is_none() && !config.current().http_security.needs_login() {
+/// A warning if strangers can use the schema registry at this place among its addresses, or overhear its password.
+pub(super) fn of_registry(
+    security: &HttpSecurityConfig,
+    index: usize,
+    at: &SocketAddr,
+) -> Option<String> {
+    let fault = if is_local(at) {
+        return None;
+    } else if !security.needs_login() {
         "lets everybody who reaches it read, change and delete schemas; set schema.registry.password"
-    } else if !url.starts_with("https://") {
+    } else if security.is_closed(index, false) {
+        "refuses all requests, because the passwords of --sasl would reach it without TLS; use https:// in \
+         schema.registry.listeners, give it a login of its own with schema.registry.password"
+    } else if !security.https.contains(&index) {
         "receives its password without TLS; use https:// in schema.registry.listeners"
     } else {
         return None;
     };
-    (!is_local(at)).then(|| format!("the schema registry {url} {fault}, or bind it to 127.0.0.1"))
+    Some(format!(
+        "the schema registry {at} {fault}, or bind it to 127.0.0.1"
+    ))
 }
 
 #[cfg(test)]
@@ -136,12 +145,12 @@ mod tests {
     #[test]
     fn a_registry_for_other_machines_needs_a_login_and_tls() {
         let warning = |given: &str, url: &str| {
-            let listener = [("schema.registry.listeners", "0.0.0.0:1")];
-            let entries = listener.into_iter().chain(given.split_once('='));
-            let given = StaticConfig::from_entries(entries).unwrap();
-            let config = DynamicConfig::new(given).unwrap();
+            let entries = [("schema.registry.listeners", url)].into_iter();
+            let given = StaticConfig::from_entries(entries.chain(given.split_once('='))).unwrap();
+            let config = BrokerConfig::from_static(&given).unwrap();
+            let security = given.schema_registry().unwrap().security(&config);
             let (_, address) = url.split_once("://").unwrap();
-            of_registry(&config, url, &address.parse().unwrap()).unwrap_or_default()
+            of_registry(&security, 0, &address.parse().unwrap()).unwrap_or_default()
         };
         assert_eq!(warning("", "http://127.0.0.1:1"), "");
         assert!(warning("", "https://0.0.0.0:1").contains("set schema.registry.password"));

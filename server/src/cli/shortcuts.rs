@@ -1,6 +1,5 @@
 //! `--port`, `--data-dir`, `--topic`, `--console` and the other flags that stand for the most common settings.
 
-use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -82,15 +81,9 @@ fn allow_console(
 
 /// `--console` opens nothing to other machines.
 pub(super) fn check_console(config: &BrokerConfig) -> anyhow::Result<()> {
-    let is_loopback = |address: &HttpAddress| {
-        address.host == "localhost"
-            || address
-                .host
-                .parse()
-                .is_ok_and(|ip: IpAddr| ip.is_loopback())
-    };
     ensure!(
-        !config.http_listeners.is_empty() && config.http_listeners.iter().all(is_loopback),
+        !config.http_listeners.is_empty()
+            && config.http_listeners.iter().all(HttpAddress::is_loopback),
         "--console needs http.listeners to be on 127.0.0.1; for another address, set http.console.access instead"
     );
     Ok(())

@@ -20,7 +20,7 @@ use super::initial_users::initial_users;
 use super::owner::{ForeignDir, leaving_to_owners};
 use super::port_advice::with_advice;
 use super::ready::{Ready, STOPPING_LINE};
-use super::secure::{Secured, Wanted, has_made_certificates};
+use super::secure::{Secured, Wanted};
 use super::settings::Settings;
 use super::signals::StopSignals;
 use super::{StartArguments, add_scram, container, exposure, logging, loopback, print};
@@ -274,12 +274,6 @@ fn log_exposure(config: &BrokerConfig, node: &Node, is_container: bool) {
             None => {}
         }
     }
-    if config.security.listeners.is_empty() && has_made_certificates(config) {
-        tracing::warn!(
-            "this data folder has run with --tls, and now no listener has TLS or authentication: --tls and \
-             --sasl are needed at every startup"
-        );
-    }
     let access = node.broker().config.static_config().console_access();
     for (index, address) in node.web().addresses().iter().enumerate() {
         let of_console = exposure::of_console(config, access, address);
@@ -291,10 +285,15 @@ fn log_exposure(config: &BrokerConfig, node: &Node, is_container: bool) {
 
 fn log_registry_exposure(node: &Node) -> anyhow::Result<()> {
     let config = &node.broker().config;
-    let given = config.static_config().schema_registry()?.listeners;
-    loopback::warn_of_http(REGISTRY_LISTENERS, &given, node.registry_addresses());
-    for (url, address) in node.registry_urls().iter().zip(node.registry_addresses()) {
-        if let Some(warning) = exposure::of_registry(config, url, address) {
+    let given = config.static_config().schema_registry()?;
+    let security = given.security(&config.current());
+    loopback::warn_of_http(
+        REGISTRY_LISTENERS,
+        &given.listeners,
+        node.registry_addresses(),
+    );
+    for (index, address) in node.registry_addresses().iter().enumerate() {
+        if let Some(warning) = exposure::of_registry(&security, index, address) {
             tracing::warn!("{warning}");
         }
     }

@@ -104,7 +104,8 @@ impl TestClusterArguments {
         let Some(wanted) = flags.wanted([])? else {
             return Ok(None);
         };
-        let (mut secured, given) = (Secured::new(wanted, &plan.data_dir)?, plan.sample_config()?);
+        let mut secured = Secured::new(wanted, &plan.data_dir)?.with_open_http();
+        let given = plan.sample_config()?;
         let added = secured.add_node(&given, &BrokerConfig::from_static(&given)?)?;
         // The clients are no super users here, or a test of ACLs would pass whatever they say.
         plan.settings.extend(

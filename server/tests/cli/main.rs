@@ -47,6 +47,7 @@ mod short_forms_admin;
 mod short_forms_records;
 mod short_forms_schemas;
 mod starting;
+mod staying_secured;
 mod stored_data;
 mod stored_nodes;
 #[path = "../support/mod.rs"]

@@ -47,6 +47,7 @@ fn the_flags_secure_a_node_and_write_what_its_clients_need() {
         ("SASL_SSL", true, true),
     ] {
         let mut start = command(&settings);
+        start.args((!sasl).then_some("--override=security.downgrade.enable=true"));
         start.args(tls.then_some("--tls"));
         if sasl {
             start.args([
@@ -317,21 +318,6 @@ fn a_start_that_a_key_store_prevents_says_where_it_is_set_and_uses_nothing_up() 
         said.contains("later.pem") && said.contains("set by `configs`"),
         "{said}"
     );
-}
-
-#[test]
-fn a_start_that_has_lost_its_flags_warns() {
-    let dir = tempfile::tempdir().unwrap();
-    let start = format!(
-        "--override log.dirs={} --override listeners=PLAINTEXT://127.0.0.1:0",
-        dir.path().display()
-    );
-    let warns = ["", "--tls", "--tls", ""].map(|flags| {
-        let mut running = Running::start(command(&format!("{start} {flags}")));
-        running.signal("TERM");
-        running.wait().1.contains("has run with --tls")
-    });
-    assert_eq!(warns, [false, false, false, true]);
 }
 
 #[test]

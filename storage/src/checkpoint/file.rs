@@ -9,7 +9,7 @@ use crate::errors::StorageError;
 
 /// What a small file must survive once it is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Durability {
+pub enum Durability {
     /// Survives a power cut.
     Synced,
     /// Survives the end of this process.
@@ -18,7 +18,7 @@ pub(crate) enum Durability {
 
 /// Writes `text` as the file `name` in `dir` by renaming a temporary file, so that nobody sees it half written.
 /// `durability` says whether it is also forced to disk.
-pub(crate) fn write_atomically(
+pub fn write_atomically(
     dir: &Path,
     name: &str,
     text: &[u8],
@@ -60,7 +60,7 @@ pub(super) fn write_noting_rename(
 }
 
 /// The file's text; None when there is none.
-pub(crate) fn read_text(path: &Path) -> Result<Option<String>, StorageError> {
+pub fn read_text(path: &Path) -> Result<Option<String>, StorageError> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

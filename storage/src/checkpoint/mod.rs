@@ -2,7 +2,7 @@
 //! place, so that a crash leaves the old or the new one and never half of it.
 
 mod clean_shutdown;
-mod file;
+pub mod file;
 mod leader_epochs;
 mod log_starts;
 mod meta_properties;

@@ -5,8 +5,7 @@
 //! ```
 //!
 //! * `as field` gives `BrokerConfig` that field, an `Option` if the key has no default. A key without one is read by the
-//!   code that builds a larger value from it, such as the listeners. So is a new key: `BrokerConfig` is released, and
-//!   another public field would break the programs that construct it.
+//!   code that builds a larger value from it, such as the listeners.
 //! * The options are methods of `ConfigKey`: the allowed values, when the key may change, Kafka's default if it differs.
 //! * `requires` checks the number that is in effect. It is for limits that Apache Kafka does not document as a range.
 //! * Keys under `not_supported_yet` are parsed and described as in Apache Kafka, but their feature does not exist here.
@@ -54,6 +53,7 @@ settings! {
         "decompression.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory limit for the buffers used to decompress records. -1 means an eighth of the node's memory. Highwater's own key.";
         "http.max.response.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory limit for the console's responses that are being sent, and the maximum size of a download. Metrics scrapes may use a quarter as much. -1 means an eighth of the node's memory. Highwater's own key.";
         "connection.failed.authentication.delay.ms" as connection_failed_authentication_delay_ms: Int = "100", at_least(0) => "Delay before the broker closes a connection whose authentication failed.";
+        "security.downgrade.enable" as security_downgrade_enable: Boolean = "false" => "Lets the node start without a login, TLS or an authorizer that it last had. One start with it is enough. Highwater's own key.";
         "connections.max.reauth.ms": Long = "0" => "Maximum lifetime of a SASL session before the client must re-authenticate; 0 means no limit. It can also be set per listener and mechanism.";
         "connections.max.login.ms" as connections_max_login_ms: Long = "10000", at_least(1) => "Timeout for the TLS handshake, and for each step of SASL authentication. Not in Apache Kafka.";
         "max.connections.before.login" as max_connections_before_login: Int = "2147483647", at_least(1) => "Maximum number of connections per listener that are still in the TLS handshake or in SASL authentication. Further connections wait. The default depends on the memory limit. Not in Apache Kafka.";
@@ -361,6 +361,7 @@ settings! {
         "http.listeners": List = "" => "Addresses of the HTTP port as host:port or https://host:port. The port serves the console, /metrics (Prometheus), /health, /ready and /caught-up. An empty value disables the HTTP port. Highwater's own key.";
         "http.username": Text = "admin" => "User name for HTTP Basic authentication, used with `http.password`. Highwater's own key.";
         "http.password": Password => "Password for HTTP Basic authentication on the console, /metrics and the schema registry. Highwater's own key.";
+        "http.sasl.users": Password => "The users of `--sasl`, which sets this key, as one USER:PASSWORD on each line. They guard the HTTP port and the schema registry where these have no login of their own. Highwater's own key.";
         "http.bearer.token.file": Text => "File with a bearer token that grants access to the console and /metrics. Highwater's own key.";
         "http.console.access": Text = "overview", one_of(&["overview", "read", "write"]) => "What the console may do. overview: show names, states and offsets. read: also records, members, settings, ACLs, users and quotas. write: also produce, create and delete topics, and reset offsets. Highwater's own key.";
         "http.console.principal": Text => "With an authorizer, the principal whose ACLs limit what `http.console.access` allows, such as User:console. Highwater's own key.";

@@ -7,6 +7,7 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod initial;
+mod protections;
 #[cfg(not(feature = "schema-registry"))]
 mod without_registry;
 
@@ -17,7 +18,7 @@ use std::sync::Arc;
 use anyhow::{Result, anyhow};
 use highwater_broker::broker::{BoundListeners, Broker, BrokerPages, RunningBroker, StartError};
 use highwater_broker::log_dirs::{self, LogDirs};
-use highwater_config::{DynamicConfig, REGISTRY_LISTENERS};
+use highwater_config::{DynamicConfig, HTTP_LISTENERS, REGISTRY_LISTENERS};
 use highwater_console::Console;
 use highwater_host::net::Loopback;
 use highwater_network::Listener;
@@ -29,13 +30,14 @@ use highwater_registry::{BoundRegistry, SchemaFiles, SchemaRegistry};
 use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 
 pub use self::initial::InitialData;
+use self::protections::Protections;
 #[cfg(not(feature = "schema-registry"))]
 pub use self::without_registry::LocalRegistry;
 #[cfg(not(feature = "schema-registry"))]
 use self::without_registry::{BoundRegistry, SchemaFiles, SchemaRegistry};
 
 /// The settings that name a node's ports.
-pub const PORT_KEYS: [&str; 3] = ["listeners", "http.listeners", REGISTRY_LISTENERS];
+pub const PORT_KEYS: [&str; 3] = ["listeners", HTTP_LISTENERS, REGISTRY_LISTENERS];
 
 /// What the program that runs a node adds to its startup, in the order of the calls. An error ends the startup.
 pub trait Owner {
@@ -87,6 +89,7 @@ impl Node {
         let current = config.current();
         // The broker's start checks this too and logs the warnings, but by then the data directories are formatted.
         config.static_config().check_protection(&current)?;
+        let protections = Protections::check(&config)?;
         let initial = InitialData::read(&config)?;
         let [for_kafka, for_http, for_registry] = PORT_KEYS.map(|key| {
             if owner.is_set_by_user(key) {
@@ -108,7 +111,11 @@ impl Node {
         owner.on_dirs_opened(&dirs)?;
 
         // Before all that may take long, or a liveness probe would kill a node that recovers or waits for others.
-        let security = WebSecurity::load(&current.http_security, current.security.reload_interval)?;
+        let security = WebSecurity::load(
+            HTTP_LISTENERS,
+            current.http_security.clone(),
+            current.security.reload_interval,
+        )?;
         let pages = Arc::new(BrokerPages::before_start(&config));
         let web = WebServer::start_secured(sockets, BrokerSite::new(pages.clone()), security)?;
         owner.on_alive(&listeners, &web)?;
@@ -123,6 +130,8 @@ impl Node {
             Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(None),
             started => started?,
         };
+        // Not earlier, or settings that turn out not to work could not be taken back.
+        protections.remember(&running.broker().config);
         let go_on = || {
             log_dirs::keep_cluster_id(&current)?;
             let registry =

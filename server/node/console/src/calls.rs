@@ -180,7 +180,7 @@ fn check_access(console: &Shared, headers: &HeaderMap, needed: ConsoleAccess) ->
     let scheme = headers
         .get(AUTHORIZATION)
         .and_then(|value| value.as_bytes().get(..5));
-    if config.http_security.basic.is_some()
+    if !config.http_security.login.basic().is_empty()
         && !scheme.is_some_and(|it| it.eq_ignore_ascii_case(b"basic"))
     {
         return Err(Failure::forbidden(

@@ -53,7 +53,7 @@ impl Api {
         settings: &SchemaRegistryConfig,
     ) -> Self {
         let config = &registry.topic.broker.config;
-        let needs_login = settings.login.is_some() || config.current().http_security.needs_login();
+        let needs_login = settings.security(&config.current()).needs_login();
         let principal = settings.principal.as_deref();
         let limit = config
             .static_config()
@@ -84,9 +84,8 @@ impl Handler for Api {
         })
     }
 
-    /// A web site that rebinds its name to this port lacks the login.
-    fn serves_any_host(&self, _path: &str) -> bool {
-        self.0.needs_login
+    fn is_for_programs(&self, _path: &str) -> bool {
+        true
     }
 
     fn refusal(&self, status: StatusCode, reason: &'static str) -> Response<Body> {

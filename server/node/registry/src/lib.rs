@@ -38,7 +38,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use highwater_broker::broker::Broker;
-use highwater_config::{DynamicConfig, SchemaRegistryConfig};
+use highwater_config::{DynamicConfig, REGISTRY_LISTENERS, SchemaRegistryConfig};
 use highwater_console::Console;
 use highwater_host::memory::Bound;
 use highwater_host::net::Loopback;
@@ -52,7 +52,6 @@ pub use self::local::LocalRegistry;
 use self::registry::Registry;
 use self::writer::Writer;
 
-const LISTENERS_KEY: &str = "schema.registry.listeners";
 /// The node's memory for each HTTP connection that it serves. One takes up to a quarter of that outside of any budget.
 const MEMORY_PER_CONNECTION: usize = 400 << 10;
 /// The same for each open socket, which takes about a kilobyte until it is served.
@@ -80,7 +79,7 @@ impl BoundRegistry {
     pub fn bind(config: &DynamicConfig, loopback: Loopback) -> io::Result<Option<Self>> {
         let settings = config.static_config();
         let config = settings.schema_registry().map_err(io::Error::other)?;
-        let sockets = WebSockets::bind_for(LISTENERS_KEY, &config.listeners, loopback)?;
+        let sockets = WebSockets::bind_for(REGISTRY_LISTENERS, &config.listeners, loopback)?;
         Ok((!config.listeners.is_empty()).then_some(Self { config, sockets }))
     }
 
@@ -94,14 +93,12 @@ impl BoundRegistry {
         console: Option<&Console>,
     ) -> io::Result<SchemaRegistry> {
         let current = broker.config.current();
-        let mut security = current.http_security.clone();
-        security.https.clone_from(&self.config.https);
-        // Beside a password, the token is only for monitoring, as it is in the console.
-        let has_password = security.basic.is_some() || self.config.login.is_some();
-        security.token_file.take_if(|_| has_password);
-        let security =
-            WebSecurity::load_for(LISTENERS_KEY, &security, current.security.reload_interval)
-                .and_then(|security| security.with_own_login(self.config.login.clone()))?;
+        let security = self.config.security(&current);
+        let security = WebSecurity::load(
+            REGISTRY_LISTENERS,
+            security,
+            current.security.reload_interval,
+        )?;
         let account = broker.schemas_account(Bound {
             key: "schema.registry.max.bytes",
             limit: self.config.max_bytes,

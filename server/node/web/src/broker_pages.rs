@@ -142,8 +142,7 @@ impl BrokerSite {
 }
 
 impl Handler for BrokerSite {
-    /// Probes and scrapers come through proxies and sidecars, under any name.
-    fn serves_any_host(&self, path: &str) -> bool {
+    fn is_for_programs(&self, path: &str) -> bool {
         path == "/metrics" || self.is_open(path)
     }
 
@@ -153,7 +152,7 @@ impl Handler for BrokerSite {
 
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
         // The stored metadata may be long out of date, and ACLs with them.
-        if !self.serves_any_host(request.uri().path())
+        if !self.is_for_programs(request.uri().path())
             && let Some(reason) = self.pages.starting()
         {
             return Box::pin(std::future::ready(status(Err(reason), "")));

@@ -19,9 +19,9 @@ pub trait Handler: Send + Sync + 'static {
     /// the request's extensions.
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>>;
 
-    /// Whether `path` is served whatever the `Host` header says. For other paths a listener on a loopback address
-    /// refuses domain names other than its own.
-    fn serves_any_host(&self, _path: &str) -> bool {
+    /// Whether programs call `path`, through proxies and sidecars and so under any name. A listener on a loopback address
+    /// refuses domain names other than its own, except for such a path behind a login, and for an open one.
+    fn is_for_programs(&self, _path: &str) -> bool {
         false
     }
 

@@ -12,7 +12,6 @@ use highwater_tls::ServerTls;
 use tokio::task::JoinHandle;
 
 use crate::login::Login;
-use crate::server::HTTP_LISTENERS;
 
 /// What protects the HTTP port. By default nothing does.
 #[derive(Default)]
@@ -20,8 +19,6 @@ pub struct WebSecurity {
     /// The setting that lists the port's addresses, for messages.
     listeners_key: &'static str,
     config: HttpSecurityConfig,
-    /// A further `user:password`.
-    own_login: Option<String>,
     reload_interval: Option<Duration>,
     tls: ArcSwapOption<ServerTls>,
     login: ArcSwap<Login>,
@@ -34,27 +31,19 @@ impl fmt::Debug for WebSecurity {
 }
 
 impl WebSecurity {
-    /// Reads key store and token; a server looks at them again after each `reload_interval`. Blocks.
+    /// Reads key store and token for the addresses in the setting `listeners_key`. A server looks at them again after
+    /// each `reload_interval`. Blocks.
     ///
     /// # Errors
     /// When one cannot be used; the text names the key.
     pub fn load(
-        config: &HttpSecurityConfig,
-        reload_interval: Option<Duration>,
-    ) -> io::Result<Self> {
-        Self::load_for(HTTP_LISTENERS, config, reload_interval)
-    }
-
-    /// As [`load`](Self::load), for the addresses in the setting `listeners_key`.
-    #[doc(hidden)]
-    pub fn load_for(
         listeners_key: &'static str,
-        config: &HttpSecurityConfig,
+        config: HttpSecurityConfig,
         reload_interval: Option<Duration>,
     ) -> io::Result<Self> {
         let security = Self {
             listeners_key,
-            config: config.clone(),
+            config,
             reload_interval,
             ..Self::default()
         };
@@ -65,15 +54,8 @@ impl WebSecurity {
         Ok(security)
     }
 
-    /// Also accepts this `user:password`, which other ports with the same settings do not. Blocks.
-    ///
-    /// # Errors
-    /// As [`WebSecurity::load`].
-    #[doc(hidden)]
-    pub fn with_own_login(mut self, login: Option<String>) -> io::Result<Self> {
-        self.own_login = login;
-        self.read_login().map_err(io::Error::other)?;
-        Ok(self)
+    pub(crate) fn config(&self) -> &HttpSecurityConfig {
+        &self.config
     }
 
     pub(crate) fn is_https(&self, index: usize) -> bool {
@@ -109,7 +91,7 @@ impl WebSecurity {
 
     fn read_login(&self) -> Result<(), String> {
         const KEY: &str = "http.bearer.token.file";
-        let token = self.config.token_file.as_ref().map(|path| {
+        let token = self.config.login.token_file().map(|path| {
             let text = read_text(path).map_err(|error| format!("{KEY}: {error}"))?;
             let token = text.trim();
             if !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -121,7 +103,7 @@ impl WebSecurity {
                 ))
             }
         });
-        let basic = self.config.basic.iter().chain(&self.own_login);
+        let basic = self.config.login.basic().iter();
         let login = Login::new(basic.map(String::as_str), token.transpose()?.as_deref());
         self.login.store(Arc::new(login));
         Ok(())
@@ -129,7 +111,7 @@ impl WebSecurity {
 
     /// The task that reads changed files, if there are any to follow. What cannot be used leaves the old in effect.
     pub(crate) fn follow_files(self: &Arc<Self>) -> Option<JoinHandle<()>> {
-        let has_files = !self.config.https.is_empty() || self.config.token_file.is_some();
+        let has_files = !self.config.https.is_empty() || self.config.login.token_file().is_some();
         let interval = self.reload_interval.filter(|_| has_files)?;
         let this = Arc::clone(self);
         Some(task::spawn(async move {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use highwater_config::HttpAddress;
+use highwater_config::{HTTP_LISTENERS, HttpAddress};
 use highwater_host::net::{self, BindOptions, BoundSocket, ListeningSocket, Loopback, Stream};
 use highwater_host::task;
 use hyper::body::{Body as _, Incoming};
@@ -49,10 +49,9 @@ const FAILED_LOGIN_DELAY: Duration = Duration::from_millis(100);
 /// Wait after an accept that failed, for lack of descriptors say.
 const ACCEPT_RETRY: Duration = Duration::from_millis(200);
 
-/// The setting with the addresses of the console, the metrics and the health probes.
-pub(crate) const HTTP_LISTENERS: &str = "http.listeners";
-
 const WRONG_HOST: &str = "this host name is not served here: use localhost or the IP address\n";
+const CLOSED: &str = "this port has no TLS, so it does not ask for the passwords of --sasl: use https:// in its \
+    address, or give it a login of its own with http.password or schema.registry.password\n";
 
 /// Addresses that are taken. Who connects is refused until [`WebServer::start`].
 #[derive(Debug, Default)]
@@ -183,11 +182,16 @@ impl WebServer {
         handler: Arc<dyn Handler>,
     ) -> io::Result<()> {
         let address = socket.local_addr()?;
+        let (index, is_loopback) = (
+            self.addresses.len(),
+            address.ip().to_canonical().is_loopback(),
+        );
         let site = Site {
             hosts: AllowedHosts::of_listener(host, address.ip()),
             handler,
             security: Arc::clone(&self.security),
-            has_tls: self.security.is_https(self.addresses.len()),
+            has_tls: self.security.is_https(index),
+            is_closed: self.security.config().is_closed(index, is_loopback),
         };
         self.addresses.push(address);
         let gate = self.gate.clone();
@@ -260,6 +264,8 @@ struct Site {
     handler: Arc<dyn Handler>,
     security: Arc<WebSecurity>,
     has_tls: bool,
+    /// Serves only what needs no login.
+    is_closed: bool,
 }
 
 /// How a server admits connections.
@@ -341,9 +347,21 @@ async fn answer(
     mut request: Request<Incoming>,
 ) -> Response<Body> {
     request.extensions_mut().insert(peer);
+    if site.is_closed {
+        // Or a probe would tell whether a password is right.
+        request.headers_mut().remove(AUTHORIZATION);
+    }
     let path = request.uri().path();
-    if !site.hosts.allows(request.headers()) && !site.handler.serves_any_host(path) {
-        return site.handler.refusal(StatusCode::FORBIDDEN, WRONG_HOST);
+    if !site.handler.is_open(path) {
+        // A web site that rebinds its name to this port lacks the login.
+        let serves_any_host =
+            site.security.config().needs_login() && site.handler.is_for_programs(path);
+        if !serves_any_host && !site.hosts.allows(request.headers()) {
+            return site.handler.refusal(StatusCode::FORBIDDEN, WRONG_HOST);
+        }
+        if site.is_closed {
+            return site.handler.refusal(StatusCode::FORBIDDEN, CLOSED);
+        }
     }
     let login = site.security.login();
     let verdict = login.check(request.headers());

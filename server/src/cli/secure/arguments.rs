@@ -123,6 +123,11 @@ fn misspelling_of(name: &str) -> Option<&'static str> {
 }
 
 impl User {
+    /// As HTTP's Basic authentication has it.
+    pub(super) fn login(&self) -> String {
+        format!("{}:{}", self.name, self.password)
+    }
+
     fn parse(text: &str) -> Result<Self, &'static str> {
         let parts = text.split_once(':');
         let (name, password) = parts

@@ -107,6 +107,7 @@ pub(in crate::cli) fn make_certs(arguments: &CertsArguments) -> anyhow::Result<S
         users: Vec::new(),
     };
     let clients = Clients {
+        has_registry_login: false,
         wanted: &wanted,
         dir: &dir,
         certificate: arguments.clients.first().map(String::as_str),

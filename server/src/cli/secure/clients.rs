@@ -22,6 +22,8 @@ pub(super) struct Clients<'a> {
     pub(super) dir: &'a Path,
     /// The certificate that they show.
     pub(super) certificate: Option<&'a str>,
+    /// Whether their user also logs in to a schema registry.
+    pub(super) has_registry_login: bool,
 }
 
 fn text(path: PathBuf) -> String {
@@ -70,6 +72,11 @@ impl Clients<'_> {
             librdkafka.push(("sasl.mechanism", MECHANISM.name().to_owned()));
             librdkafka.push(("sasl.username", user.name.clone()));
             librdkafka.push(("sasl.password", password.to_owned()));
+            // Not for librdkafka: kcat refuses a file with these keys.
+            if self.has_registry_login {
+                java.push(("basic.auth.credentials.source", "USER_INFO".to_owned()));
+                java.push(("basic.auth.user.info", format!("{}:{password}", user.name)));
+            }
         }
         (java, librdkafka)
     }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use highwater_config::{BrokerConfig, StaticConfig};
+use highwater_config::{BrokerConfig, HTTP_SASL_USERS, HttpAddress, StaticConfig};
 use highwater_host::clock;
 use highwater_tls::is_valid_host;
 
-use super::arguments::Wanted;
+use super::arguments::{User, Wanted};
 use super::certificates::{BROKER, CLIENT, Folder, key_file};
 use super::clients::Clients;
 use super::settings::{Entries, settings};
@@ -19,6 +19,9 @@ pub(in crate::cli) struct Secured {
     hosts: Vec<String>,
     /// Whether a listener asks clients for a certificate.
     has_client_auth: bool,
+    /// Whether the users also guard the HTTP port and the schema registry.
+    guards_http: bool,
+    has_registry_login: bool,
 }
 
 /// Whether a node's data folder has ever run with `--tls`.
@@ -38,10 +41,20 @@ impl Secured {
             .into_owned();
         Ok(Self {
             has_client_auth: wanted.users.is_empty(),
+            guards_http: true,
+            has_registry_login: false,
             wanted,
             dir: std::path::absolute(dir)?,
             hosts: vec![machine],
         })
+    }
+
+    /// Leaves the HTTP port and the schema registry as their own settings have them.
+    pub(in crate::cli) fn with_open_http(self) -> Self {
+        Self {
+            guards_http: false,
+            ..self
+        }
     }
 
     /// The entries to put over `given`, those of a node without the flags, which make `config`.
@@ -60,7 +73,20 @@ impl Secured {
         self.hosts
             .retain(|host| is_valid_host(host) && !["0.0.0.0", "::"].contains(&host.as_str()));
         self.has_client_auth |= given.keys().any(|key| key.ends_with("ssl.client.auth"));
-        settings(&self.wanted, given, config, &self.dir)
+        let mut added = settings(&self.wanted, given, config, &self.dir)?;
+        if self.guards_http && !self.wanted.users.is_empty() {
+            let logins = Vec::from_iter(self.wanted.users.iter().map(User::login));
+            added.push((HTTP_SASL_USERS.to_owned(), logins.join("\n")));
+            // Clients send a login unasked, so they get none for a registry that must not receive it.
+            let security = registry.security(config);
+            let may_receive = |(index, address): (usize, &HttpAddress)| {
+                !self.wanted.tls || address.is_loopback() || security.https.contains(&index)
+            };
+            self.has_registry_login |= !security.needs_login()
+                && !registry.listeners.is_empty()
+                && registry.listeners.iter().enumerate().all(may_receive);
+        }
+        Ok(added)
     }
 
     /// Makes or renews the certificates, and writes the settings of clients. The folder must be there.
@@ -84,6 +110,7 @@ impl Secured {
             wanted: &self.wanted,
             dir: &self.dir,
             certificate: (self.wanted.tls && self.has_client_auth).then_some(CLIENT),
+            has_registry_login: self.has_registry_login,
         }
     }
 

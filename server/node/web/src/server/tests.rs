@@ -316,12 +316,12 @@ async fn a_watcher_that_takes_nothing_is_dropped() {
 }
 
 #[tokio::test]
-async fn a_foreign_host_gets_the_probes_but_not_the_console() {
+async fn a_foreign_host_gets_only_the_probes() {
     let server = start(Arc::default());
     for (path, status) in [
         ("/", 403),
         ("/events", 403),
-        ("/metrics", 200),
+        ("/metrics", 403),
         ("/health", 200),
         ("/ready", 503),
     ] {
@@ -353,10 +353,15 @@ async fn a_secured_port_asks_for_a_login_and_follows_its_files() {
     let client = renew("first");
     let mut config = highwater_config::HttpSecurityConfig {
         https: vec![1],
-        token_file: Some(token.clone()),
+        login: highwater_config::HttpLogin::Own {
+            basic: Vec::new(),
+            token_file: Some(token.clone()),
+        },
         ..Default::default()
     };
-    let error = WebSecurity::load(&config, None).unwrap_err().to_string();
+    let error = WebSecurity::load(HTTP_LISTENERS, config.clone(), None)
+        .unwrap_err()
+        .to_string();
     assert!(
         error.contains("ssl.keystore.location: is not set"),
         "{error}"
@@ -365,7 +370,8 @@ async fn a_secured_port_asks_for_a_login_and_follows_its_files() {
         "ssl.keystore.location".to_owned(),
         keys.display().to_string(),
     );
-    let security = WebSecurity::load(&config, Some(Duration::from_millis(10))).unwrap();
+    let security =
+        WebSecurity::load(HTTP_LISTENERS, config, Some(Duration::from_millis(10))).unwrap();
     let address = HttpAddress {
         host: "127.0.0.1".to_owned(),
         port: 0,

@@ -9,7 +9,7 @@ use crate::text::{Place, TextError, decode_text, is_invisible, numbered_lines, r
 ///
 /// As in Java: `#` and `!` begin comment lines; key and value are separated by `=`, `:` or blanks; a backslash at the
 /// end of a line joins it with the next; `\t`, `\n`, `\r`, `\f` and `\uXXXX` are escapes, and any other escaped
-/// character stands for itself. Unlike in Java, the encoding is detected ([`decode_text`]), and no-break spaces and
+/// character stands for itself. Unlike in Java, UTF-8 and UTF-16 are read too ([`decode_text`]), and no-break spaces and
 /// the like around a key are blanks.
 ///
 /// # Errors

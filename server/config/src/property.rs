@@ -51,11 +51,6 @@ impl Property {
     /// What looks like the syntax of a shell or another format, which properties do not have. Never quotes the value.
     pub fn mistake(&self) -> Option<String> {
         let value = self.written.trim();
-        if self.key.contains('\0') {
-            return Some(
-                "this line is UTF-16 in a file that is not: save the file as UTF-8".to_owned(),
-            );
-        }
         if let Some(line) = self.broken_line {
             return Some(format!(
                 "the space after the backslash keeps line {line} from continuing: remove the space"

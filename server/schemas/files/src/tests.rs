@@ -187,7 +187,9 @@ fn a_file_is_the_same_schema_however_it_was_saved() {
     for saved in [
         format!("\u{feff}{}", text.replace('\n', "\r\n")).into_bytes(),
         text.replace('\n', "\r").into_bytes(),
-        text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        (format!("\u{feff}{text}").encode_utf16())
+            .flat_map(u16::to_le_bytes)
+            .collect(),
         text.chars().map(|it| it as u8).collect(),
     ] {
         assert!(register(&registry, &read("", &[("m.proto", saved)]).unwrap()).is_empty());

@@ -5,7 +5,8 @@ use std::io::Write;
 use anyhow::{Result, anyhow, bail, ensure};
 use bytes::Bytes;
 use fastrand::Rng;
-use highwater_config::text::{TextError, decode_text};
+use highwater_config::text::TextError;
+use highwater_host::text::decode_unicode;
 
 use super::arguments::{KeyDistribution, ProducerPerfTestArguments};
 
@@ -34,7 +35,7 @@ impl Payloads {
             writeln!(out, "Reading payloads from: {}", path.display())?;
             // Payloads in UTF-8 are sent byte for byte, whatever they begin with.
             let text = String::from_utf8(std::fs::read(file).unwrap_or_default())
-                .or_else(|other| decode_text(other.as_bytes()))
+                .or_else(|other| decode_unicode(other.as_bytes()))
                 .map_err(|error| TextError::at(file, error))?;
             if text.is_empty() {
                 bail!("File does not exist or empty file provided.");

@@ -125,6 +125,15 @@ fn run_both(
 }
 
 impl Both {
+    /// Something was refused, after which Apache Kafka's tool exits with 0, and ours must exit with 1. From here on,
+    /// both count as successful, so that their outputs can be compared.
+    #[track_caller]
+    pub(crate) fn only_ours_fails(mut self) -> Self {
+        assert_eq!((self.java.status, self.ours.status), (0, 1), "{self:#?}");
+        self.ours.status = 0;
+        self
+    }
+
     /// Both must succeed and print the same, byte for byte. Gives it.
     #[track_caller]
     pub(crate) fn same(self) -> String {

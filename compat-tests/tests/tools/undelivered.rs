@@ -83,7 +83,7 @@ fn what_finds_no_leader_is_given_up_alike() {
             let to = ["--bootstrap-server", &bootstrap, "--topic", topic];
             let to = [&to[..], &quick, &in_time].concat();
             let [java, own] = console_producers(&golden, &to, b"1\n22\n");
-            assert_eq!((java.status, own.status), (0, 0), "{java:?} {own:?}");
+            assert_eq!((java.status, own.status), (0, 1), "{java:?} {own:?}");
             let expiring = format!("{TIMEOUT} Expiring 2 record(s) for {topic}{EXPIRED}");
             let expected = [1, 2].map(|size| failed(topic, size, &expiring));
             assert_eq!(failures(&java), expected, "{java:?}");
@@ -100,7 +100,7 @@ fn what_finds_no_leader_is_given_up_alike() {
             let tight = [&to[..], &tight, &["--max-block-ms", "1000"]].concat();
             let line = "x".repeat(800) + "\n";
             let [java, own] = console_producers(&golden, &tight, line.repeat(3).as_bytes());
-            assert_eq!((java.status, own.status), (0, 0), "{java:?} {own:?}");
+            assert_eq!((java.status, own.status), (0, 1), "{java:?} {own:?}");
             let expiring = format!("{TIMEOUT} Expiring 1 record(s) for {topic}{EXPIRED}");
             let expected = [NO_ROOM, NO_ROOM, &expiring].map(|error| failed(topic, 800, error));
             assert_eq!(failures(&java), expected, "{java:?}");
@@ -188,7 +188,7 @@ fn after_what_was_given_up_the_rest_is_sent() {
         cluster.wait_for_partition("lost", 0, "3 leads", |view| view.leader == 3);
         input.write_all(b"third\nfourth\n").unwrap();
         drop(input);
-        assert!(wait_for_exit(&mut child, "the producer").success());
+        assert_eq!(wait_for_exit(&mut child, "the producer").code(), Some(1));
         let rest: Vec<_> = errors.collect();
         assert_eq!(rest, [""; 0]);
         let read = ["--topic", "lost", "--from-beginning", "--partition", "0"];

@@ -103,7 +103,7 @@ pub(super) struct Topics {
     #[arg(long, value_name = "[TOPIC=]PATH", value_parser = schemas_entry)]
     schemas: Vec<String>,
 
-    /// Fill new topics from a file TOPIC.jsonl or a folder of such files, in the format of `produce --json`; PATH may end in :key-field=NAME, :key-separator=TEXT, :as=values, :as=records or :decimals=digits|bytes
+    /// Fill new topics from a file TOPIC.jsonl or a folder of such files, in the format of `produce --json`; PATH may end in :key-field=NAME, :key-separator=TEXT, :as=values, :as=records, :encoding=NAME or :decimals=digits|bytes
     #[arg(long, value_name = "[TOPIC=]PATH", value_parser = records_entry)]
     records: Vec<String>,
 }

@@ -17,6 +17,7 @@ mod initial_data;
 mod initial_topics;
 mod kafka_volumes;
 mod layout;
+mod loading;
 mod local_cluster;
 #[cfg(target_os = "linux")]
 mod local_story;

@@ -12,7 +12,7 @@ use super::short_forms::Broker;
 use super::short_forms_schemas::{BUILT_IN, broker as broker_with_schemas, register};
 
 impl Broker {
-    fn short_command(&self, line: &str) -> std::process::Command {
+    pub(super) fn short_command(&self, line: &str) -> std::process::Command {
         let mut command = highwater(&Vec::from_iter(line.split(' ')));
         command.args(["--bootstrap-server", &self.running.address("://")]);
         command
@@ -175,7 +175,7 @@ fn consume_reads_committed_records_and_names_an_open_transaction() {
 
 #[test]
 fn offsets_and_templates_are_those_of_kcat() {
-    let broker = Broker::start("--topic t:2");
+    let broker = Broker::start("--topic t:2:retention.ms=-1");
     let line = |n: i32| {
         format!(
             "{}\n",
@@ -233,14 +233,9 @@ fn a_deleted_offset_means_the_start_unless_a_reset_policy_is_set() {
 
 #[test]
 fn a_load_says_what_differs_and_where_it_stopped() {
-    let broker = Broker::start("--topic t:2 --topic fresh");
+    let broker = Broker::start("--topic t:2:retention.ms=-1 --topic fresh");
     let saved = "{\"partition\":5,\"timestamp\":9,\"value\":\"a\"}\n".repeat(2);
-    broker.assert_says(
-        "produce t -j",
-        &saved,
-        0,
-        &["no partition 5", "older than retention"],
-    );
+    broker.assert_says("produce t -j", &saved, 0, &["no partition 5"]);
     assert_eq!(broker.run("consume t -e -f %p%T%s"), "19a19a");
     let output = broker.try_with(
         "produce fresh -j --ignore partition,timestamp",

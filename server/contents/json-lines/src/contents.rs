@@ -7,9 +7,9 @@ use std::str::FromStr;
 
 use anyhow::{Error, Result, bail};
 
-use crate::Loader;
 use crate::exports::{Object, array, signatures};
 use crate::line::FIELDS;
+use crate::{Encoding, Loader};
 
 /// What the objects of a file are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,13 +62,21 @@ pub struct Options {
     pub key_separator: Option<String>,
     /// `None` leaves it to the tool that has saved the file.
     pub decimals: Option<Decimals>,
+    /// That of a file without a byte-order mark. `None` is UTF-8.
+    pub encoding: Option<Encoding>,
 }
 
 impl Options {
     /// Splits `PATH[:NAME=VALUE]...` into the path and its options.
     pub fn split_off(mut path: &str) -> Result<(&str, Self)> {
         let mut options = Self::default();
-        let names = [":as=", ":decimals=", ":key-field=", ":key-separator="];
+        let names = [
+            ":as=",
+            ":decimals=",
+            ":encoding=",
+            ":key-field=",
+            ":key-separator=",
+        ];
         while let Some((start, name)) = names
             .iter()
             .filter_map(|name| Some((path.rfind(name)?, *name)))
@@ -78,6 +86,7 @@ impl Options {
                 (_, "") => bail!("{name} needs a value"),
                 (":as=", contents) => options.contents = Some(contents.parse()?),
                 (":decimals=", decimals) => options.decimals = Some(decimals.parse()?),
+                (":encoding=", label) => options.encoding = Some(label.parse()?),
                 (":key-field=", field) => options.key_field = Some(field.to_owned()),
                 (_, separator) => options.key_separator = Some(separator.replace("\\t", "\t")),
             }

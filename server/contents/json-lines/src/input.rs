@@ -4,12 +4,15 @@ use std::collections::VecDeque;
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::sync::Arc;
 
+use encoding_rs::mem::decode_latin1;
 use highwater_host::process_memory;
-use highwater_host::text::decode_text;
-use memchr::memchr;
+use highwater_host::text::HAS_NUL;
+use memchr::{memchr, memchr_iter};
 
-use crate::Contents;
+use crate::decoding::as_utf8;
+use crate::exports::is_of_kcat;
 use crate::objects::Objects;
+use crate::{Contents, Encoding, Loader};
 
 const BUFFER_BYTES: usize = 128 << 10;
 /// The largest JSON object, so that one without an end does not fill the memory.
@@ -18,40 +21,71 @@ const MAX_JSON_BYTES: usize = 256 << 20;
 const COPIES: usize = 8;
 /// The same for a line of text, and where the user has asked for large records.
 const FEWEST_COPIES: usize = 4;
-const BYTE_ORDER_MARK: char = '\u{feff}';
-
-/// The characters of Windows-1252's bytes 0x80 to 0x9f. For the others it agrees with Unicode.
-const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
 pub type Warn = Arc<dyn Fn(&str) + Send + Sync>;
 
+/// The most that the records of an array may take while they are held.
+pub(crate) fn max_held_bytes() -> usize {
+    (process_memory() / COPIES).min(MAX_JSON_BYTES)
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// Lines of text in any usual encoding, which become UTF-8.
+    /// Lines of text, which become UTF-8.
     Text,
-    /// JSON objects, for a [`Reader`](crate::Reader). UTF-16 becomes UTF-8, and other bytes are left as they are.
+    /// JSON objects, for a [`Reader`](crate::Reader). They become UTF-8, but the binary data of kcat stays as it is.
     /// A piece is empty if no object ends in the line that was read, so that a call waits for one line at most.
     Json,
     /// The bytes between line feeds.
     RawLines,
     /// All bytes, as one record of at most this size.
     Whole(u64),
+    /// The same for text, which becomes UTF-8.
+    WholeText(u64),
 }
 
-#[derive(Clone, Copy)]
-enum Encoding {
-    Utf8,
-    Utf16(fn([u8; 2]) -> u16),
+/// How an input is read.
+#[derive(Debug, Clone, Copy)]
+pub struct Reading {
+    pub format: Format,
+    /// That of text without a byte-order mark. `None` is UTF-8.
+    pub encoding: Option<Encoding>,
+    /// What the user has declared the objects to be.
+    pub contents: Option<Contents>,
+    /// Records of this size are allowed for, as far as the memory does.
+    pub max_record_bytes: usize,
+    pub loader: Loader,
+}
+
+impl Reading {
+    pub fn of(format: Format) -> Self {
+        Reading {
+            format,
+            encoding: None,
+            contents: None,
+            max_record_bytes: 0,
+            loader: Loader::Produce,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Piece<'a> {
+    /// The number of the line in which it begins.
+    pub line: u64,
+    pub bytes: &'a [u8],
+    /// The number of the JSON array that it is in.
+    pub(crate) array: Option<u64>,
 }
 
 /// The pieces of an input. Each is returned as soon as it is complete, because a person may be typing the input.
 pub struct Pieces {
     input: BufReader<Box<dyn Read + Send>>,
     format: Format,
-    warn: Warn,
+    loader: Loader,
     memory: usize,
     max_record_bytes: usize,
-    /// `None` before the first line.
+    /// `None` for bytes that need not be text.
     encoding: Option<Encoding>,
     /// For JSON, a line or a part of a long one, of which `objects` has `taken` some bytes.
     piece: Vec<u8>,
@@ -62,40 +96,35 @@ pub struct Pieces {
     /// A terminal reports the end of its input only once.
     has_ended: bool,
     line_number: u64,
-    has_met_invalid: bool,
-    has_met_zero: bool,
 }
 
 impl Pieces {
-    pub fn new(input: Box<dyn Read + Send>, format: Format, warn: Warn) -> Self {
-        Pieces {
+    /// For text, this waits for the first bytes.
+    pub fn new(input: Box<dyn Read + Send>, reading: Reading) -> io::Result<Self> {
+        let (input, encoding) = match reading.format {
+            Format::RawLines | Format::Whole(_) => (input, None),
+            Format::Text | Format::Json | Format::WholeText(_) => {
+                let unmarked = reading.encoding.unwrap_or(Encoding::UTF_8);
+                let (input, encoding) = as_utf8(input, unmarked)?;
+                (input, Some(encoding))
+            }
+        };
+        let mut objects = Objects::default();
+        objects.contents = reading.contents;
+        Ok(Pieces {
             input: BufReader::with_capacity(BUFFER_BYTES, input),
-            format,
-            warn,
+            format: reading.format,
+            loader: reading.loader,
             memory: process_memory(),
-            max_record_bytes: 0,
-            encoding: None,
+            max_record_bytes: reading.max_record_bytes,
+            encoding,
             piece: Vec::new(),
             taken: 0,
-            objects: Objects::default(),
+            objects,
             rest: VecDeque::new(),
             has_ended: false,
             line_number: 0,
-            has_met_invalid: false,
-            has_met_zero: false,
-        }
-    }
-
-    /// Says what the user has declared the objects to be.
-    pub fn with_contents(mut self, contents: Option<Contents>) -> Self {
-        self.objects.contents = contents;
-        self
-    }
-
-    /// Allows for records of this size, as far as the memory does.
-    pub fn with_records_up_to(mut self, bytes: usize) -> Self {
-        self.max_record_bytes = bytes;
-        self
+        })
     }
 
     fn max_piece_bytes(&self) -> usize {
@@ -121,75 +150,105 @@ impl Pieces {
         )))
     }
 
+    fn check_text(&self, piece: Piece<'_>) -> io::Result<()> {
+        let Some(encoding) = self.encoding else {
+            return Ok(());
+        };
+        let valid = encoding_rs::Encoding::utf8_valid_up_to(piece.bytes);
+        let is_binary_of_kcat = || {
+            (self.format, encoding) == (Format::Json, Encoding::UTF_8)
+                && self.objects.contents == Some(Contents::Records)
+                && is_of_kcat(&decode_latin1(piece.bytes))
+        };
+        let (at, cause, example) = match memchr(0, piece.bytes) {
+            Some(at) => (at, HAS_NUL.to_owned(), "utf-16le"),
+            None if valid == piece.bytes.len() || is_binary_of_kcat() => return Ok(()),
+            None => (valid, format!("is not {}", encoding.name()), "windows-1252"),
+        };
+        let line = piece.line + memchr_iter(b'\n', &piece.bytes[..at]).count() as u64;
+        let named = self.loader.add_option("encoding", "NAME");
+        let unchanged = match (self.loader, self.format) {
+            (Loader::Startup { .. }, _) => "value_base64 in a saved record",
+            (_, Format::Json) => "value_base64 in a saved record, or --raw in place of --json",
+            _ => "--raw",
+        };
+        Err(io::Error::other(format!(
+            "line {line} {cause}. Save it as text in UTF-8, or, if it is text without a byte-order mark, {named}, \
+             with a name such as {example}. To keep bytes as they are, use {unchanged}"
+        )))
+    }
+
     /// Whether the next piece is in the buffer, so that reading it does not wait.
     pub fn is_ready(&self) -> bool {
-        if self.format == Format::Json && self.taken < self.piece.len() {
-            return true;
-        }
-        let buffer = self.input.buffer();
-        match self.encoding {
-            Some(Encoding::Utf16(unit)) => buffer
-                .as_chunks()
-                .0
-                .iter()
-                .any(|it| unit(*it) == u16::from(b'\n')),
-            _ => memchr(b'\n', buffer).is_some(),
-        }
+        (self.format == Format::Json && self.taken < self.piece.len())
+            || memchr(b'\n', self.input.buffer()).is_some()
     }
 
-    /// The next piece with the number of the line in which it begins, or `None` at the end. An error's text speaks of
-    /// the input as "it".
-    pub fn read(&mut self) -> io::Result<Option<(u64, &[u8])>> {
-        if self.format == Format::Json {
-            return self.read_object();
-        }
-        let number = self.line_number + 1;
-        Ok(self.read_line()?.map(|line| (number, line)))
-    }
-
-    fn read_object(&mut self) -> io::Result<Option<(u64, &[u8])>> {
-        if self.taken == self.piece.len() && !self.has_ended {
-            self.piece.clear();
-            self.taken = 0;
-            self.read_text_line()?;
-        }
-        let is_complete = if self.taken < self.piece.len() {
-            let (count, is_complete) = self.objects.take(&self.piece[self.taken..]);
-            self.taken += count;
-            is_complete
-        } else if self.objects.finish() {
-            true
-        } else if self.objects.is_in_array() {
-            return Err(io::Error::other("it is cut off: its JSON array has no end"));
+    /// The next piece, or `None` at the end. An error's text speaks of the input as "it".
+    pub fn read(&mut self) -> io::Result<Option<Piece<'_>>> {
+        let (line, mut bytes) = if self.format == Format::Json {
+            let Some(is_complete) = self.read_object()? else {
+                return Ok(None);
+            };
+            let (line, text) = (self.objects.first_line, &self.objects.text[..]);
+            self.check_size(line, text)?;
+            (line, if is_complete { text } else { &[] })
+        } else if self.read_line()? {
+            (self.line_number, &self.piece[..])
         } else {
             return Ok(None);
         };
-        let (line, text) = (self.objects.first_line, &self.objects.text);
-        self.check_size(line, text)?;
-        Ok(Some((line, if is_complete { text } else { &[] })))
+        // Files that were joined have a byte-order mark each.
+        while let (Some(_), [0xef, 0xbb, 0xbf, after_mark @ ..]) = (self.encoding, bytes) {
+            bytes = after_mark;
+        }
+        let array = self.objects.array();
+        let piece = Piece { line, bytes, array };
+        self.check_text(piece)?;
+        Ok(Some(piece))
     }
 
-    fn read_line(&mut self) -> io::Result<Option<&[u8]>> {
+    /// Whether `objects` has a complete one now, or `None` at the end.
+    fn read_object(&mut self) -> io::Result<Option<bool>> {
+        if self.taken == self.piece.len() && !self.has_ended {
+            self.piece.clear();
+            self.taken = 0;
+            self.read_past_line_feed()?;
+        }
+        if self.taken < self.piece.len() {
+            let (count, is_complete) = self.objects.take(&self.piece[self.taken..]);
+            self.taken += count;
+            Ok(Some(is_complete))
+        } else if self.objects.finish() {
+            Ok(Some(true))
+        } else if self.objects.array().is_some() {
+            Err(io::Error::other("it is cut off: its JSON array has no end"))
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// Returns whether `piece` has a further line.
+    fn read_line(&mut self) -> io::Result<bool> {
         self.piece.clear();
         self.line_number += 1;
         if let Some(line) = self.rest.pop_front() {
             self.piece = line;
-            return Ok(Some(self.text()));
+            return Ok(true);
         }
         if self.has_ended {
-            return Ok(None);
+            return Ok(false);
         }
-        match self.format {
-            Format::Whole(most) => return self.read_whole(most).map(Some),
-            Format::RawLines => self.read_past_line_feed()?,
-            Format::Text | Format::Json => self.read_text_line()?,
+        if let Format::Whole(most) | Format::WholeText(most) = self.format {
+            return self.read_whole(most).map(|()| true);
         }
+        self.read_past_line_feed()?;
         if self.piece.is_empty() {
-            return Ok(None);
+            return Ok(false);
         }
         self.piece.pop_if(|it| *it == b'\n');
         if self.format == Format::RawLines {
-            return Ok(Some(&self.piece));
+            return Ok(true);
         }
         while self.piece.pop_if(|it| *it == b'\r').is_some() {}
         // A lone CR ends a line only in an input that has no LF at all.
@@ -197,10 +256,10 @@ impl Pieces {
             self.rest = self.piece.split(|it| *it == b'\r').map(Vec::from).collect();
             self.piece = self.rest.pop_front().unwrap_or_default();
         }
-        Ok(Some(self.text()))
+        Ok(true)
     }
 
-    fn read_whole(&mut self, most: u64) -> io::Result<&[u8]> {
+    fn read_whole(&mut self, most: u64) -> io::Result<()> {
         self.has_ended = true;
         if (&mut self.input)
             .take(most + 1)
@@ -210,7 +269,7 @@ impl Pieces {
             let cause = format!("it is larger than max.request.size, which is {most} bytes");
             return Err(io::Error::other(cause));
         }
-        Ok(&self.piece)
+        Ok(())
     }
 
     fn read_past_line_feed(&mut self) -> io::Result<()> {
@@ -231,117 +290,41 @@ impl Pieces {
         self.has_ended = count == 0 || (self.piece.last() != Some(&b'\n') && (count as u64) < room);
         self.check_size(self.line_number, &self.piece)
     }
-
-    fn read_text_line(&mut self) -> io::Result<()> {
-        self.read_past_line_feed()?;
-        if self.encoding.is_none() {
-            self.encoding = Some(self.detect_encoding()?);
-        }
-        let Some(Encoding::Utf16(unit)) = self.encoding else {
-            return Ok(());
-        };
-        // The byte of a line feed can be either half of any unit.
-        while !self.has_ended {
-            let missing = self.piece.len() as u64 % 2;
-            (&mut self.input)
-                .take(missing)
-                .read_to_end(&mut self.piece)?;
-            let last = self.piece.last_chunk().map(|it| unit(*it));
-            let is_part = self.format == Format::Json && self.piece.len() >= BUFFER_BYTES;
-            let is_in_pair = matches!(last, Some(0xd800..=0xdbff));
-            if last == Some(b'\n'.into()) || (is_part && !is_in_pair) {
-                break;
-            }
-            if is_part {
-                (&mut self.input).take(2).read_to_end(&mut self.piece)?;
-                break;
-            }
-            self.read_past_line_feed()?;
-        }
-        let (units, odd) = self.piece.as_chunks();
-        match char::decode_utf16(units.iter().map(|it| unit(*it))).collect() {
-            Ok(line) if odd.is_empty() => self.piece = String::into_bytes(line),
-            _ => return Err(self.no_text("damaged UTF-16")),
-        }
-        Ok(())
-    }
-
-    fn detect_encoding(&self) -> io::Result<Encoding> {
-        let start = &self.piece[..self.piece.len().min(4)];
-        let utf16_unit = [u16::from_le_bytes, u16::from_be_bytes]
-            .into_iter()
-            .find(|unit| start.first_chunk().map(|it| unit(*it)) == Some(BYTE_ORDER_MARK as u16));
-        // The decoder of whole files knows the other signatures. Only UTF-32 has a byte-order mark of four bytes.
-        match decode_text(start) {
-            Ok(text) if text.is_empty() && start.len() == 4 => Err(self.no_text("UTF-32")),
-            Err(_) if utf16_unit.is_none() => Err(self.no_text("an office document or an archive")),
-            _ => Ok(utf16_unit.map_or(Encoding::Utf8, Encoding::Utf16)),
-        }
-    }
-
-    /// The line in UTF-8. Warns once about invalid bytes, and once about zero bytes.
-    fn text(&mut self) -> &[u8] {
-        let number = self.line_number;
-        let is_utf8 = matches!(self.encoding, Some(Encoding::Utf8));
-        if is_utf8 && !self.has_met_zero && self.piece.contains(&0) {
-            self.has_met_zero = true;
-            (self.warn)(&format!(
-                "Line {number} contains NUL (0x00) bytes. If the input is UTF-16, save it as UTF-8; \
-                 if it is binary, use --raw or --whole."
-            ));
-        }
-        if str::from_utf8(&self.piece).is_err() {
-            if !std::mem::replace(&mut self.has_met_invalid, true) {
-                (self.warn)(&format!(
-                    "Line {number} has bytes that are not UTF-8, so such bytes are read as Windows-1252. \
-                     Use --raw to send them unchanged."
-                ));
-            }
-            self.piece = with_windows_1252(&self.piece).into_bytes();
-        }
-        let mut line = &self.piece[..];
-        while let [0xef, 0xbb, 0xbf, after_mark @ ..] = line {
-            line = after_mark;
-        }
-        line
-    }
-
-    fn no_text(&self, what: &str) -> io::Error {
-        let otherwise = match self.format {
-            Format::Json => "",
-            _ => ", or send its bytes as they are with --raw or --whole",
-        };
-        io::Error::other(format!("it is {what}. Save it as UTF-8 text{otherwise}"))
-    }
-}
-
-/// Reads the bytes that are not UTF-8 as Windows-1252.
-pub(crate) fn with_windows_1252(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for chunk in bytes.utf8_chunks() {
-        text.push_str(chunk.valid());
-        text.extend(chunk.invalid().iter().copied().map(windows_1252));
-    }
-    text
-}
-
-fn windows_1252(byte: u8) -> char {
-    let special = usize::from(byte).checked_sub(0x80);
-    (special.and_then(|index| WINDOWS_1252.chars().nth(index))).unwrap_or(char::from(byte))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn pieces(bytes: &[u8], format: Format) -> Result<Vec<Vec<u8>>, String> {
-        let input = Box::new(io::Cursor::new(bytes.to_vec()));
-        let mut input = Pieces::new(input, format, Arc::new(|_| {}));
-        let mut pieces = Vec::new();
-        while let Some((_, piece)) = input.read().map_err(|error| error.to_string())? {
-            pieces.push(piece.to_vec());
+    /// A pipe that delivers one byte at a time.
+    struct Slow(io::Cursor<Vec<u8>>);
+
+    impl Read for Slow {
+        fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
+            self.0.read(&mut out[..1])
         }
-        Ok(pieces)
+    }
+
+    fn pieces(bytes: &[u8], format: Format) -> Result<Vec<Vec<u8>>, String> {
+        pieces_in("utf-8", bytes, format)
+    }
+
+    fn pieces_in(label: &str, bytes: &[u8], format: Format) -> Result<Vec<Vec<u8>>, String> {
+        let reading = Reading {
+            encoding: Some(label.parse().unwrap()),
+            ..Reading::of(format)
+        };
+        let read = |input: Box<dyn Read + Send>| {
+            let (mut input, mut pieces) = (Pieces::new(input, reading).unwrap(), Vec::new());
+            while let Some(piece) = input.read().map_err(|error| error.to_string())? {
+                pieces.push(piece.bytes.to_vec());
+            }
+            Ok(pieces)
+        };
+        let input = io::Cursor::new(bytes.to_vec());
+        let at_once = read(Box::new(input.clone()));
+        assert_eq!(read(Box::new(Slow(input))), at_once);
+        at_once
     }
 
     #[test]
@@ -351,8 +334,11 @@ mod tests {
                 let mebibytes = if format == Format::Json { mebibytes } else { 3 };
                 let read = |length: u64| -> io::Result<()> {
                     let input = Box::new(io::repeat(b'a').take(length));
-                    let mut input = Pieces::new(input, format, Arc::new(|_| {}))
-                        .with_records_up_to(max_record_bytes);
+                    let reading = Reading {
+                        max_record_bytes,
+                        ..Reading::of(format)
+                    };
+                    let mut input = Pieces::new(input, reading)?;
                     input.memory = 12 << 20;
                     while input.read()?.is_some() {}
                     Ok(())
@@ -380,9 +366,9 @@ mod tests {
             for bytes in [text.into_bytes(), utf16] {
                 let input = Box::new(io::Cursor::new(bytes));
                 let (mut input, mut count) =
-                    (Pieces::new(input, Format::Json, Arc::new(|_| {})), 0);
-                while let Some((_, piece)) = input.read().unwrap() {
-                    count += usize::from(piece == object.as_bytes());
+                    (Pieces::new(input, Reading::of(Format::Json)).unwrap(), 0);
+                while let Some(piece) = input.read().unwrap() {
+                    count += usize::from(piece.bytes == object.as_bytes());
                     assert!(input.piece.len() <= 3 * BUFFER_BYTES);
                 }
                 assert_eq!(count, 2000);
@@ -421,28 +407,45 @@ mod tests {
             }
         }
         assert_eq!(pieces(b"", Format::Text), Ok(vec![]));
-        let windows = pieces(b"Zo\xeb \x80\x9f\r\n", Format::Text);
-        assert_eq!(windows, Ok(vec!["Zoë €Ÿ".into()]));
+        let joined = pieces("1\r2\n\u{feff}東京\n".as_bytes(), Format::Text);
+        assert_eq!(joined, Ok(["1\r2", "東京"].map(Vec::from).into()));
     }
 
     #[test]
-    fn what_is_right_in_a_line_stays_as_it_is() {
-        let input = [&b"k\0v\0\n1\r2\n"[..], "\u{feff}東京".as_bytes(), b"\xe9\n"].concat();
-        let expected = ["k\0v\0", "1\r2", "東京é"].map(Vec::from);
-        assert_eq!(pieces(&input, Format::Text), Ok(expected.into()));
+    fn a_named_encoding_counts_unless_a_byte_order_mark_names_another() {
+        for (label, bytes, text) in [
+            ("windows-1250", &b"\xa3\xf3d\x9f\r\n"[..], "Łódź"),
+            ("latin1", b"Zo\xeb \x80", "Zoë €"),
+            ("shift_jis", b"\x95\x5c\n", "表"),
+            ("utf-16be", b"\0a\0\n", "a"),
+            ("windows-1250", "\u{feff}é".as_bytes(), "é"),
+            ("windows-1250", b"\xff\xfe\xe9\0", "é"),
+        ] {
+            assert_eq!(pieces_in(label, bytes, Format::Text), Ok(vec![text.into()]));
+        }
+        let cut_off = pieces_in("shift_jis", b"a\n\x95", Format::Text).unwrap_err();
+        assert!(cut_off.starts_with("line 2 is not Shift_JIS"), "{cut_off}");
+        for label in ["utf-32", "replacement", "iso-2022-kr"] {
+            assert!(label.parse::<Encoding>().is_err(), "{label}");
+        }
     }
 
     #[test]
     fn what_is_no_text_is_refused_unless_bytes_are_asked_for() {
         for (bytes, cause) in [
-            (&b"PK\x03\x04\r\n"[..], "office document"),
+            (&b"PK\x03\x04\x14\0\r\n"[..], "office document"),
+            (b"\xd0\xcf\x11\xe0\0", "office document"),
             (b"\xff\xfe\0\0a\0\0\0", "UTF-32"),
             (b"\0\0\xfe\xff", "UTF-32"),
-            (b"\xd0\xcf\x11\xe0", "office document"),
-            (b"\xff\xfea\0b", "damaged UTF-16"),
-            (b"\xff\xfe\0\xd8a\0", "damaged UTF-16"),
+            (b"a\nb\0\n\0", "line 2 has a NUL byte, as in UTF-16"),
+            (b"{\n\n\"\xe9\"}", "line 3 is not UTF-8"),
+            (b"\xff\xfea\0b", "line 1 is not UTF-16LE"),
+            (b"\xff\xfe\n\0\0\xd8a\0", "line 2 is not UTF-16LE"),
         ] {
-            assert!(pieces(bytes, Format::Text).unwrap_err().contains(cause));
+            for format in [Format::Text, Format::Json, Format::WholeText(99)] {
+                let error = pieces(bytes, format).unwrap_err();
+                assert!(error.contains(cause), "{format:?}: {error}");
+            }
             assert_eq!(pieces(bytes, Format::Whole(8)), Ok(vec![bytes.to_vec()]));
         }
         let raw = pieces(b"\xef\xbb\xbf\xff\r\nb", Format::RawLines);

@@ -9,11 +9,13 @@
 //! - A line outlives its schema. If the cluster lacks that, the topic's latest schema encodes the line's JSON.
 
 mod contents;
+mod decoding;
 mod exports;
 mod filling;
 pub mod input;
 mod line;
 mod objects;
+mod order;
 mod reader;
 mod schemas;
 mod target;
@@ -24,8 +26,9 @@ mod writer;
 
 use bytes::Bytes;
 pub use contents::{Contents, Decimals, Options};
+pub use decoding::Encoding;
 pub use exports::is_export;
-pub use reader::{Reader, read};
+pub use reader::{Reader, Survey, read};
 pub use schemas::{Choice, Encoded, Origin, SchemaName, Schemas};
 pub use target::{Loader, Target};
 pub use writer::{Decoded, write};
@@ -70,5 +73,24 @@ impl Entry {
             Part::Key => &mut self.key,
             Part::Value => &mut self.value,
         }
+    }
+
+    /// The key, the value, and each header's name and value.
+    pub fn fields(&self) -> impl Iterator<Item = Option<&[u8]>> {
+        let headers = self
+            .headers
+            .iter()
+            .flat_map(|(name, value)| [Some(&name[..]), value.as_deref()]);
+        [self.key.as_deref(), self.value.as_deref()]
+            .into_iter()
+            .chain(headers)
+    }
+
+    /// At least the size of a batch with only this record, and about its size in memory.
+    pub fn max_bytes(&self) -> usize {
+        const PER_FIELD: usize = 50;
+        self.fields()
+            .map(|it| PER_FIELD + it.map_or(0, <[u8]>::len))
+            .sum()
     }
 }

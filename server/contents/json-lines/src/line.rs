@@ -105,13 +105,15 @@ impl<'a> Line<'a> {
         self.offset.is_some() && self.timestamp.is_none()
     }
 
-    /// rpk has our fields in another order, and its value is always a string.
+    /// Both have our fields in another order.
+    pub(super) fn is_of_rpk_or_proxy(&self) -> bool {
+        self.topic.is_some() && self.partition.is_some() && self.has_value_before_offset
+    }
+
+    /// rpk's value is always a string.
     pub(super) fn is_of_rpk(&self) -> bool {
-        let has_position =
-            self.topic.is_some() && self.partition.is_some() && self.offset.is_some();
-        has_position
+        self.is_of_rpk_or_proxy()
             && self.timestamp.is_some()
-            && self.has_value_before_offset
             && matches!(self.value.content, Some(Content::Json(json)) if json.starts_with('"'))
     }
 }

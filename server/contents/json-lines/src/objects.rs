@@ -51,6 +51,8 @@ pub(crate) struct Objects {
     /// The open brackets of the object.
     depth: usize,
     is_in_array: bool,
+    /// How many arrays have begun.
+    arrays: u64,
     follows_carriage_return: bool,
     line_ends: u64,
     /// The line in which the latest object began, from 1.
@@ -140,8 +142,9 @@ impl Objects {
         std::mem::take(&mut self.state) != State::Between
     }
 
-    pub(crate) fn is_in_array(&self) -> bool {
-        self.is_in_array
+    /// The number of the array that is open.
+    pub(crate) fn array(&self) -> Option<u64> {
+        self.is_in_array.then_some(self.arrays)
     }
 
     /// Passes over what is between objects, and returns its length.
@@ -153,7 +156,9 @@ impl Objects {
             match byte {
                 // Files that were joined have a byte-order mark each.
                 b' ' | b'\t' | b'\r' | b'\n' | 0xef | 0xbb | 0xbf => {}
-                b'[' if !self.is_in_array => self.is_in_array = true,
+                b'[' if !self.is_in_array => {
+                    (self.is_in_array, self.arrays) = (true, self.arrays + 1)
+                }
                 b']' if self.is_in_array => self.is_in_array = false,
                 b',' if self.is_in_array => {}
                 _ => {

@@ -1,68 +1,76 @@
 //! Turns lines into records.
 
-use std::collections::{HashMap, VecDeque};
-use std::hash::BuildHasher as _;
+use std::collections::VecDeque;
 use std::io::Read;
 use std::iter::from_fn;
-use std::ops::Range;
-use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, bail};
+use encoding_rs::mem::decode_latin1;
 use memchr::memmem::find_iter;
 use serde::de::IgnoredAny;
 
 use super::contents::{Certainty, as_values};
-use super::exports::{Doubt, Object, Translated, Translator, is_of_kcat, looks_like_base64};
+use super::exports::{Doubt, Object, Translated, Translator, looks_like_base64};
 use super::line::{Content, Line, from_base64, parse_object};
-use super::target::Warning;
+use super::order::{Order, Position};
+use super::target::{Harm, Warning};
 use super::{Contents, Entry, Origin, Part, Target, values};
-use crate::input::{Format, Pieces, with_windows_1252};
-
-/// The years 2001 to 2286 in seconds, which as milliseconds are early in 1970.
-const SECONDS: Range<i64> = 1_000_000_000..10_000_000_000;
-const MAX_WATCHED_PARTITIONS: usize = 100_000;
+use crate::input::{Format, Piece, Pieces, Reading, max_held_bytes};
 
 /// The records of a file, which is read as they are taken. The caller must stop at the first error.
 pub fn read(
     input: impl Read + Send + 'static,
     target: Target,
-    warn: impl Fn(&str) + Send + Sync + 'static,
-) -> impl Iterator<Item = Result<Entry>> + Send {
-    let warn = Arc::new(warn);
-    let format = match target.options.key_separator {
-        Some(_) => Format::Text,
-        None => Format::Json,
+    warn: impl Fn(&str) + Send + 'static,
+) -> Result<impl Iterator<Item = Result<Entry>> + Send> {
+    let reading = Reading {
+        format: match target.options.key_separator {
+            Some(_) => Format::Text,
+            None => Format::Json,
+        },
+        encoding: target.options.encoding,
+        contents: target.options.contents,
+        max_record_bytes: target.max_record_bytes,
+        loader: target.loader,
     };
-    let mut objects = Pieces::new(Box::new(input), format, warn.clone())
-        .with_contents(target.options.contents)
-        .with_records_up_to(target.max_record_bytes);
+    let unreadable = |error| anyhow!("the file cannot be read: {error}");
+    let mut pieces = Pieces::new(Box::new(input), reading).map_err(unreadable)?;
     let (mut reader, mut entries) = (Reader::new(target), VecDeque::new());
-    from_fn(move || {
+    Ok(from_fn(move || {
         while entries.is_empty() {
-            let read = match objects.read().transpose()? {
-                Ok((number, object)) => (reader
-                    .read(number, object, &mut |it| entries.push_back(it)))
-                .map_err(|cause| anyhow!("Line {number}: {cause}")),
-                Err(error) => Err(anyhow!("the file cannot be read: {error}")),
-            };
+            let read = (pieces.read().transpose()?.map_err(unreadable))
+                .and_then(|piece| reader.read(piece, &mut |it| entries.push_back(it)));
             reader.target.warnings.drain(..).for_each(|it| warn(&it));
             if let Err(error) = read {
                 return Some(Err(error));
             }
         }
         entries.pop_front().map(Ok)
-    })
+    }))
+}
+
+/// A first pass over a file, which looks for records whose load would do harm. It encodes nothing.
+pub struct Survey(Reader);
+
+impl Survey {
+    /// Returns whether to go on. The load itself stops at an invalid record, and reports it.
+    pub fn check(&mut self, piece: Piece<'_>) -> Result<bool> {
+        match self.0.read(piece, &mut drop) {
+            Err(error) if error.is::<Harm>() => Err(error),
+            read => Ok(read.is_ok()),
+        }
+    }
 }
 
 pub struct Reader {
     pub target: Target,
     /// Whether strings in `key` and in `value` are Base64, although the file does not say so.
     pub is_base64: [bool; 2],
+    is_survey: bool,
     first_topic: Option<String>,
     /// The latest line, and how many records have begun in it.
     place: (u64, u64),
-    /// The latest offset, by the hash of its topic and partition.
-    offsets: HashMap<u64, u64>,
+    pub(crate) order: Order,
 }
 
 impl Reader {
@@ -70,14 +78,31 @@ impl Reader {
         Reader {
             target,
             is_base64: [false; 2],
+            is_survey: false,
             first_topic: None,
             place: (0, 0),
-            offsets: HashMap::new(),
+            order: Order::new(max_held_bytes()),
         }
     }
 
-    /// Passes the records of an object to `take`. Empty text has none, and another tool's list can have several.
-    pub fn read(&mut self, number: u64, object: &[u8], take: &mut dyn FnMut(Entry)) -> Result<()> {
+    pub fn survey(&self) -> Survey {
+        Survey(Reader {
+            is_base64: self.is_base64,
+            is_survey: true,
+            ..Reader::new(self.target.for_survey())
+        })
+    }
+
+    /// Whether records that were read have not been passed on yet.
+    pub fn is_holding(&self) -> bool {
+        self.order.is_holding()
+    }
+
+    /// Passes records to `take`: none or several of this piece, and those of an array that were held until now. An
+    /// error begins with its line.
+    pub fn read(&mut self, piece: Piece<'_>, take: &mut dyn FnMut(Entry)) -> Result<()> {
+        self.order.enter(piece.array, &mut self.target, take)?;
+        let (number, object) = (piece.line, piece.bytes);
         if object.trim_ascii().is_empty() {
             return Ok(());
         }
@@ -86,11 +111,12 @@ impl Reader {
         }
         let read = match str::from_utf8(object) {
             Ok(text) => self.read_text(number, text, take),
-            Err(_) => self.read_bytes(number, object, take),
+            Err(_) => self.read_of_kcat(number, object, take),
         };
         read.map_err(|cause| match self.place.1 {
-            0 => cause,
-            before => anyhow!("in its record {}, {cause}", before + 1),
+            _ if cause.is::<Harm>() => cause,
+            0 => anyhow!("Line {number}: {cause}"),
+            before => anyhow!("Line {number}: in its record {}, {cause}", before + 1),
         })
     }
 
@@ -118,19 +144,16 @@ impl Reader {
         Ok(*target.options.contents.insert(contents))
     }
 
-    /// Reads an object that is not UTF-8.
-    fn read_bytes(
+    /// Reads the only kind of piece that is not UTF-8.
+    fn read_of_kcat(
         &mut self,
         number: u64,
         object: &[u8],
         take: &mut dyn FnMut(Entry),
     ) -> Result<()> {
-        let latin1 = String::from_iter(object.iter().copied().map(char::from));
-        if !is_of_kcat(&latin1) || self.contents(number, &latin1)? == Contents::Values {
-            self.doubt(number, Doubt::Windows1252);
-            return self.read_text(number, &with_windows_1252(object), take);
-        }
-        self.doubt(number, Doubt::RawBytes);
+        let latin1 = decode_latin1(object);
+        self.contents(number, &latin1)?;
+        self.target.doubt(number, Doubt::RawBytes);
         let mut translator = Translator::new(&self.target, self.is_base64);
         translator.is_latin1 = true;
         let lines = translator.translate(&latin1)?.unwrap_or_default();
@@ -139,15 +162,17 @@ impl Reader {
 
     fn read_text(&mut self, number: u64, text: &str, take: &mut dyn FnMut(Entry)) -> Result<()> {
         if self.contents(number, text)? == Contents::Values {
+            if self.is_survey {
+                return Ok(());
+            }
             let line = values::line(text, number, &self.target)?;
-            take(self.entry(number, line, false)?);
-            return Ok(());
+            return self.add(number, line, None, false, take);
         }
         // Go writes this escape for bytes that are not UTF-8, and rpk's records have the same fields as ours.
         let is_escape =
             |at: usize| (at - text[..at].trim_end_matches('\\').len()).is_multiple_of(2);
         if find_iter(text.as_bytes(), br"\ufffd").any(is_escape) {
-            self.doubt(number, Doubt::Replaced);
+            self.target.doubt(number, Doubt::Replaced);
         }
         let error = match Line::parse(text, number) {
             Ok(mut line) => {
@@ -165,8 +190,8 @@ impl Reader {
                         field.origin = origin;
                     }
                 }
-                take(self.entry(number, line, is_of_rpk)?);
-                return Ok(());
+                let position = Position::of(&line, line.is_of_rpk_or_proxy());
+                return self.add(number, line, position, is_of_rpk, take);
             }
             Err(error) => error,
         };
@@ -188,11 +213,14 @@ impl Reader {
         doubts: Vec<Doubt>,
         take: &mut dyn FnMut(Entry),
     ) -> Result<()> {
-        doubts.into_iter().for_each(|it| self.doubt(number, it));
+        for doubt in doubts {
+            self.target.doubt(number, doubt);
+        }
         for translated in lines {
             let mut line = Line::parse(&translated.text, number)?;
             [line.key.origin, line.value.origin] = translated.origins;
-            take(self.entry(number, line, translated.is_of_rpk)?);
+            let position = Position::of(&line, true);
+            self.add(number, line, position, translated.is_of_rpk, take)?;
         }
         Ok(())
     }
@@ -212,25 +240,22 @@ impl Reader {
                     text.with_context(|| format!("the {} is no string of Base64", part.name()))?;
                 field.content = Some(Content::Binary(from_base64(&text)?));
             } else if text.is_some_and(|it| looks_like_base64(&it)) {
-                self.doubt(number, Doubt::Base64(part));
+                self.target.doubt(number, Doubt::Base64(part));
             }
         }
         Ok(())
     }
 
-    fn doubt(&mut self, number: u64, doubt: Doubt) {
-        self.target
-            .warn(Warning::Doubt(doubt), number, |topic| doubt.text(topic));
-    }
-
-    fn entry(&mut self, number: u64, mut line: Line<'_>, is_of_rpk: bool) -> Result<Entry> {
+    fn add(
+        &mut self,
+        number: u64,
+        mut line: Line<'_>,
+        position: Option<Position>,
+        is_of_rpk: bool,
+        take: &mut dyn FnMut(Entry),
+    ) -> Result<()> {
         for field in [&mut line.key, &mut line.value] {
             field.origin = field.origin.with(self.target.options.decimals);
-        }
-        self.check_order(number, &line);
-        if !self.target.ignores_timestamps && line.timestamp.is_some_and(|it| SECONDS.contains(&it))
-        {
-            self.doubt(number, Doubt::Seconds);
         }
         if let Some(topic) = line.topic
             && self.first_topic.get_or_insert_with(|| topic.to_owned()) != topic
@@ -242,35 +267,20 @@ impl Reader {
         let mut entry = Entry {
             line: number,
             partition: self.target.partition(number, line.partition),
-            timestamp: self.target.timestamp(number, line.timestamp),
+            timestamp: self.target.timestamp(number, line.timestamp)?,
             key: None,
             value: None,
             headers: line.headers,
         };
-        // Headers return in the reverse of the order in which the writer took them out.
-        self.target
-            .fill(&mut entry, Part::Value, line.value, is_of_rpk)?;
-        self.target
-            .fill(&mut entry, Part::Key, line.key, is_of_rpk)?;
-        self.target.check_accepted(&entry)?;
+        if !self.is_survey {
+            // Headers return in the reverse of the order in which the writer took them out.
+            self.target
+                .fill(&mut entry, Part::Value, line.value, is_of_rpk)?;
+            self.target
+                .fill(&mut entry, Part::Key, line.key, is_of_rpk)?;
+            self.target.check_accepted(&entry)?;
+        }
         self.place.1 += 1;
-        Ok(entry)
-    }
-
-    /// Warns if the offset is below that of the partition's previous record.
-    fn check_order(&mut self, number: u64, line: &Line<'_>) {
-        let Some(offset) = line
-            .offset
-            .and_then(|json| json.trim_matches('"').parse().ok())
-        else {
-            return;
-        };
-        if self.offsets.len() == MAX_WATCHED_PARTITIONS {
-            self.offsets.clear();
-        }
-        let partition = self.offsets.hasher().hash_one((line.topic, line.partition));
-        if self.offsets.insert(partition, offset) > Some(offset) {
-            self.doubt(number, Doubt::FallingOffsets);
-        }
+        self.order.push(entry, position, &mut self.target, take)
     }
 }

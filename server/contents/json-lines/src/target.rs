@@ -1,6 +1,8 @@
 //! The topic that is being filled, and the warnings about records that do not suit it.
 
 use std::collections::HashSet;
+use std::fmt;
+use std::ops::Range;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use highwater_host::clock::now_ms;
@@ -10,9 +12,21 @@ use super::input::Warn;
 use super::{Choice, Entry, Options, Origin, Part, SchemaName, Schemas};
 
 const MAX_LOSSES: usize = 1000;
+/// The years 2001 to 2286 in seconds, which as milliseconds are early in 1970.
+const SECONDS: Range<i64> = 1_000_000_000..10_000_000_000;
+
+/// The refusal of a valid record whose load would give a wrong result. The text begins with the line.
+#[derive(Debug)]
+pub(super) struct Harm(pub(super) String);
+
+impl fmt::Display for Harm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
 
 /// What reads the file. The advice in messages names only its options.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loader {
     Produce,
     /// A starting broker, which may have been given schemas too.
@@ -68,6 +82,8 @@ pub(super) enum Warning {
     Partition,
     Timestamp,
     Topics,
+    FallingOffsets,
+    Reversed,
     Doubt(Doubt),
     NoSchema(Part),
     ForeignSchema(Part),
@@ -106,6 +122,18 @@ impl Target {
             warned: Vec::new(),
             losses: HashSet::new(),
             warnings: Vec::new(),
+        }
+    }
+
+    /// A copy with what a [`Survey`](crate::Survey) needs.
+    pub(super) fn for_survey(&self) -> Self {
+        Target {
+            loader: self.loader,
+            options: self.options.clone(),
+            ignores_timestamps: self.ignores_timestamps,
+            retained_since: self.retained_since,
+            has_append_time: self.has_append_time,
+            ..Target::new(&self.topic, self.partitions, None)
         }
     }
 
@@ -435,25 +463,49 @@ impl Target {
         Some(saved % count)
     }
 
-    pub(super) fn timestamp(&mut self, line: u64, saved: Option<i64>) -> Option<i64> {
-        let saved = saved.filter(|_| !self.ignores_timestamps)?;
+    /// A starting broker only warns of an expired record. Its topics have a retention only if the user gave them one,
+    /// and it must not stop starting as a file ages.
+    pub(super) fn timestamp(&mut self, line: u64, saved: Option<i64>) -> Result<Option<i64>> {
+        let Some(saved) = saved.filter(|_| !self.ignores_timestamps) else {
+            return Ok(None);
+        };
+        let is_in_seconds = SECONDS.contains(&saved);
+        if is_in_seconds {
+            self.doubt(line, Doubt::Seconds);
+        }
         if self.has_append_time {
             self.warn(Warning::Timestamp, line, |topic| {
                 format!("timestamps are replaced, because {topic} has message.timestamp.type=LogAppendTime.")
             });
-        } else if saved >= 0 && saved < self.retained_since {
-            let advice = self.advice(
-                "Raise retention.ms, or use `produce --ignore timestamp`",
-                "Give the topic retention.ms=-1, as in --topic NAME:retention.ms=-1",
+        } else if (0..self.retained_since).contains(&saved) {
+            let cause = |topic: &str| {
+                let unit = if is_in_seconds {
+                    ", read as milliseconds and not as seconds,"
+                } else {
+                    ""
+                };
+                format!(
+                    "the timestamp {saved}{unit} is older than retention.ms of {topic}, so such records can be \
+                     deleted within minutes"
+                )
+            };
+            ensure!(
+                self.loader != Loader::Produce,
+                Harm(format!(
+                    "Line {line}: {}. Raise retention.ms, or add --ignore timestamp to give them the current time",
+                    cause(&self.topic)
+                ))
             );
             self.warn(Warning::Timestamp, line, |topic| {
-                format!(
-                    "the timestamp {saved} is older than retention.ms of {topic}, so such records can be deleted \
-                     within minutes. {advice}."
-                )
+                let advice = "Give the topic retention.ms=-1, as in --topic NAME:retention.ms=-1";
+                format!("{}. {advice}.", cause(topic))
             });
         }
-        Some(saved)
+        Ok(Some(saved))
+    }
+
+    pub(super) fn doubt(&mut self, line: u64, doubt: Doubt) {
+        self.warn(Warning::Doubt(doubt), line, |topic| doubt.text(topic));
     }
 
     /// `text` receives the topic's name.

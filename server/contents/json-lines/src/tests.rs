@@ -9,7 +9,7 @@ fn load(text: &str, configs: &[(&str, &str)]) -> (anyhow::Result<Vec<Entry>>, Ve
     target.configure(configs.iter().copied(), 1000);
     let (sender, warnings) = mpsc::channel();
     let warn = move |text: &str| sender.send(text.to_owned()).unwrap();
-    let entries = read(Cursor::new(text.to_owned()), target, warn).collect();
+    let entries = read(Cursor::new(text.to_owned()), target, warn).and_then(Iterator::collect);
     (entries, warnings.try_iter().collect())
 }
 
@@ -56,13 +56,35 @@ fn a_bad_line_is_named_with_its_cause() {
 fn what_the_topic_does_with_timestamps_is_said_once() {
     let text = "{\"key\":1,\"value\":1,\"timestamp\":500}\n".repeat(2);
     for (configs, count) in [
-        (&[("retention.ms", "499")][..], 1),
-        (&[("retention.ms", "500")], 0),
+        (&[("retention.ms", "500")][..], 0),
         (&[("retention.ms", "-1")], 0),
         (&[("retention.ms", "1"), ("cleanup.policy", "compact")], 0),
-        (&[("message.timestamp.type", "LogAppendTime")], 1),
+        (
+            &[
+                ("retention.ms", "1"),
+                ("message.timestamp.type", "LogAppendTime"),
+            ],
+            1,
+        ),
     ] {
-        assert_eq!(load(&text, configs).1.len(), count, "{configs:?}");
+        let (entries, warnings) = load(&text, configs);
+        assert_eq!(
+            (entries.unwrap().len(), warnings.len()),
+            (2, count),
+            "{configs:?}"
+        );
+    }
+    for policy in ["delete", "compact,delete"] {
+        let (entries, _) = load(
+            &text,
+            &[("retention.ms", "499"), ("cleanup.policy", policy)],
+        );
+        assert!(
+            entries
+                .unwrap_err()
+                .to_string()
+                .contains("older than retention.ms")
+        );
     }
 }
 
@@ -73,7 +95,8 @@ fn load_with(options: &str, text: &str) -> anyhow::Result<(Vec<Entry>, String)> 
     let (sender, said) = mpsc::channel();
     let say = move |text: &str| sender.send(text.to_owned()).unwrap();
     target.inform = Some(std::sync::Arc::new(say.clone()));
-    let entries = read(Cursor::new(text.to_owned()), target, say).collect::<anyhow::Result<_>>()?;
+    let entries =
+        read(Cursor::new(text.to_owned()), target, say)?.collect::<anyhow::Result<_>>()?;
     Ok((entries, said.try_iter().collect()))
 }
 
@@ -168,6 +191,7 @@ fn an_option_says_where_the_key_is() {
         (":key-field=", "needs a value"),
         (":key-field=id:as=records", "only one of"),
         (":as=lines", "`lines`"),
+        (":encoding=ansi", "`ansi` is not supported"),
     ] {
         let error = load_with(options, value).unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");

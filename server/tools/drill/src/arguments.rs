@@ -19,7 +19,7 @@ use crate::verdict::Guarantee;
 )]
 pub struct DrillArguments {
     /// Records for the application to read, in the format of `produce --json`; PATH may end in :key-field=NAME,
-    /// :key-separator=TEXT, :as=values, :as=records or :decimals=digits|bytes; may be repeated. Leave it out if the application only writes
+    /// :key-separator=TEXT, :as=values, :as=records, :encoding=NAME or :decimals=digits|bytes; may be repeated. Leave it out if the application only writes
     #[arg(long, value_name = "[TOPIC=]PATH", required_unless_present = "output")]
     pub(crate) input: Vec<String>,
 

@@ -7,10 +7,8 @@ pub(crate) enum Doubt {
     Base64(Part),
     Base64Header,
     Replaced,
-    Windows1252,
     RawBytes,
     Seconds,
-    FallingOffsets,
     /// The record has no value, in the way of this tool.
     NoValue(&'static str),
     /// The tool has parsed JSON and printed it again.
@@ -37,19 +35,12 @@ impl Doubt {
             Self::Replaced => "the record has the character U+FFFD, so the tool that saved it has probably lost \
                 bytes that are not UTF-8. `consume --json` and `kcat -J` keep them."
                 .to_owned(),
-            Self::Windows1252 => "the record has bytes that are not UTF-8, so such bytes are read as \
-                Windows-1252. Use value_base64 to send them unchanged."
-                .to_owned(),
             Self::RawBytes => "the record has bytes that are not UTF-8, which are written as kcat printed them. \
                 If an editor or jq has saved the file since, they may be damaged."
                 .to_owned(),
             Self::Seconds => {
                 "the timestamp looks like seconds, but is read as milliseconds, which is a time in 1970.".to_owned()
             }
-            Self::FallingOffsets => "the offsets of a partition fall, as in an export with the newest record first. \
-                Records are written in the file's order, so a key can end with an old value. To keep their original \
-                order, load the output of `jq -s 'flatten | sort_by(.offset // .Offset | tonumber)' FILE` instead."
-                .to_owned(),
             Self::NoValue(tool) => format!(
                 "the record has no value, and is written as a tombstone, which deletes its key from a compacted \
                  topic. That is how {tool} shows a tombstone, and possibly an empty value."

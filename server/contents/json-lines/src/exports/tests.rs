@@ -3,6 +3,8 @@ use std::sync::mpsc;
 
 use bytes::Bytes;
 
+use crate::input::{Format, Piece, Pieces, Reading};
+use crate::order::Order;
 use crate::{Contents, Entry, Reader, Target, read};
 
 const TIME: i64 = 1_700_000_000_123;
@@ -28,7 +30,7 @@ fn load_as(
     target.options.contents = contents;
     let entries = read(Cursor::new(bytes), target, warn);
     let entries = entries
-        .collect::<Result<_, _>>()
+        .and_then(Iterator::collect)
         .map_err(|it| it.to_string())?;
     Ok((entries, warnings.try_iter().collect()))
 }
@@ -154,24 +156,79 @@ fn null_and_empty_are_kept_apart_and_what_is_open_is_said() {
     }
 }
 
+/// Replaces each word such as `a07` by a record of the topic `a`, the partition 0 and the offset 7.
+fn records(layout: &str, shape: &str) -> String {
+    let word = |word: &str| match word.as_bytes() {
+        [b'a' | b'b', _, _] => {
+            let (topic, partition, offset) = (&word[..1], &word[1..2], &word[2..]);
+            let at = format!(r#""topic":"{topic}","partition":{partition},"offset":{offset}"#);
+            (shape.replace("AT", &at)).replace("WORD", &format!("\"{word}\""))
+        }
+        _ => word.to_owned(),
+    };
+    Vec::from_iter(layout.split(' ').map(word)).join("\n")
+}
+
+const OWN: &str = r#"{AT,"value":WORD}"#;
+const KCAT: &str = r#"{AT,"payload":WORD}"#;
+const RPK: &str = r#"{"value":WORD,"timestamp":TIME,AT}"#;
+const PROXY: &str = r#"{"value":WORD,AT}"#;
+
 #[test]
-fn offsets_that_fall_within_a_partition_get_one_warning() {
-    for (positions, count) in [
-        ([("a", 0, 2), ("a", 0, 1), ("a", 0, 0)], 1),
-        ([("a", 0, 2), ("a", 1, 5), ("a", 0, 1)], 1),
-        ([("a", 0, 2), ("a", 1, 1), ("b", 0, 0)], 0),
-        ([("a", 0, 2), ("a", 0, 2), ("a", 0, 9)], 0),
+fn records_are_written_in_the_order_of_their_offsets() {
+    for (layout, expected) in [
+        ("[ a02 , a01 , a00 ]", "a00 a01 a02"),
+        ("[ a02 , a15 , a02 , a01 ]", "a01 a02 a15 a02"),
+        ("[ a01 , a00 ][ a03 , a02 ] a04", "a00 a01 a02 a03 a04"),
+        ("[ a02 , a11 , b00 ]", "a02 a11 b00"),
+        ("[ a02 , a02 , a09 ]", "a02 a02 a09"),
+        ("a02 a11 b00 a02", "a02 a11 b00 a02"),
     ] {
-        for value in ["value", "payload"] {
-            let lines = positions.map(|(topic, partition, offset)| {
-                format!(
-                    r#"{{"topic":"{topic}","partition":{partition},"offset":{offset},"{value}":1}}"#
-                )
-            });
-            let (_, warnings) = load(lines.concat()).unwrap();
-            assert_eq!(warnings.matches("sort_by").count(), count, "{lines:?}");
+        for shape in [OWN, KCAT, RPK, PROXY] {
+            let (entries, warnings) = load(records(layout, shape)).unwrap();
+            let values = entries.into_iter().filter_map(|it| it.value);
+            assert!(values.eq(expected.split(' ')), "{layout} {shape}");
+            assert!(!warnings.contains("sort_by"), "{warnings}");
         }
     }
+}
+
+#[test]
+fn other_falling_offsets_stop_an_export_and_get_one_warning_in_our_format() {
+    for layout in [
+        "a02 a01 a00",
+        "a02 a15 a01",
+        "[ a02 , a01 , a03 ]",
+        "[ a01 , a02 , a00 ]",
+        "[ a02 , a01 , a10 , a11 ]",
+        "[ a03 , a02 ][ a01 , a00 ]",
+    ] {
+        for shape in [KCAT, RPK, PROXY] {
+            let error = load(records(layout, shape)).unwrap_err();
+            assert!(error.contains("sort_by"), "{layout}: {error}");
+        }
+        let (_, warnings) = load(records(layout, OWN)).unwrap();
+        assert_eq!(warnings.matches("sort_by").count(), 1, "{layout}");
+    }
+}
+
+#[test]
+fn only_a_falling_array_must_fit_into_the_memory() {
+    let count = |layout: &str| -> anyhow::Result<usize> {
+        let input = Box::new(Cursor::new(records(layout, KCAT)));
+        let mut pieces = Pieces::new(input, Reading::of(Format::Json))?;
+        let (mut reader, mut count) = (Reader::new(Target::new("t", 1, None)), 0);
+        reader.order = Order::new(600);
+        while let Some(piece) = pieces.read()? {
+            reader.read(piece, &mut |_| count += 1)?;
+        }
+        Ok(count)
+    };
+    assert_eq!(count("[ a01 , a00 ]").unwrap(), 2);
+    assert_eq!(count("[ a00 , a01 , a02 , a03 ]").unwrap(), 4);
+    assert_eq!(count("[ a00 , a10 , a20 , a30 ]").unwrap(), 4);
+    let error = count("[ a03 , a02 , a01 , a00 ]").unwrap_err();
+    assert!(error.to_string().contains("too much to reverse"), "{error}");
 }
 
 #[test]
@@ -181,9 +238,12 @@ fn binary_data_of_kcat_keeps_its_bytes_and_other_files_are_text() {
     assert_eq!(entry.key, Some("é".into()));
     assert_eq!(entry.value.as_deref(), Some(&b"\0\x80"[..]));
     assert_eq!(entry.headers[0].1.as_deref(), Some(&b"\xff"[..]));
-    let (entries, warnings) = load(b"{\"value\":\"\x80\"}").unwrap();
-    assert_eq!(entries[0].value, Some("€".into()));
-    assert!(warnings.contains("Windows-1252"));
+    for refused in [
+        load(b"{\"value\":\"\x80\"}"),
+        load_as(Some(Contents::Values), kcat),
+    ] {
+        assert!(refused.unwrap_err().contains("line 1 is not UTF-8"));
+    }
 }
 
 #[test]
@@ -249,7 +309,14 @@ fn a_value_that_is_said_to_be_base64_is_decoded_or_refused() {
     ] {
         let (mut reader, mut value) = (Reader::new(Target::new("t", 1, None)), None);
         reader.is_base64 = [false, true];
-        let read = reader.read(1, text.as_bytes(), &mut |it| value = Some(it.value));
+        let read = reader.read(
+            Piece {
+                line: 1,
+                bytes: text.as_bytes(),
+                array: None,
+            },
+            &mut |it| value = Some(it.value),
+        );
         assert_eq!(read.is_ok(), expected.is_some(), "{text}");
         assert_eq!(value, expected.map(|it| it.map(Bytes::from)), "{text}");
     }

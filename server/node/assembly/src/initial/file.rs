@@ -135,7 +135,7 @@ impl Summary {
         for entry in entries {
             let entry @ Entry { line, .. } = &entry?;
             let max = config.max_message_bytes;
-            if max_bytes(entry) > max {
+            if entry.max_bytes() > max {
                 let mut alone = RecordBatchBuilder::new();
                 append(&mut alone, entry, 0);
                 let size = alone.uncompressed_size_in_bytes();
@@ -148,7 +148,7 @@ impl Summary {
             summary.records += 1;
             summary.partitions = summary.partitions.max(partitions);
             summary.add(&partitions.to_be_bytes());
-            for field in fields(entry) {
+            for field in entry.fields() {
                 summary.add(&field.map_or(usize::MAX, <[u8]>::len).to_be_bytes());
                 summary.add(field.unwrap_or_default());
             }
@@ -159,25 +159,6 @@ impl Summary {
     fn add(&mut self, bytes: &[u8]) {
         self.checksum = crc32c::crc32c_append(self.checksum, bytes);
     }
-}
-
-/// The key, the value, and each header's name and value.
-pub(super) fn fields(entry: &Entry) -> impl Iterator<Item = Option<&[u8]>> {
-    let headers = entry
-        .headers
-        .iter()
-        .flat_map(|(name, value)| [Some(&name[..]), value.as_deref()]);
-    [entry.key.as_deref(), entry.value.as_deref()]
-        .into_iter()
-        .chain(headers)
-}
-
-/// At least the size of a batch with only this record, and about its size in memory.
-pub(super) fn max_bytes(entry: &Entry) -> usize {
-    const PER_FIELD: usize = 50;
-    fields(entry)
-        .map(|it| PER_FIELD + it.map_or(0, <[u8]>::len))
-        .sum()
 }
 
 pub(super) fn append(batch: &mut RecordBatchBuilder, entry: &Entry, now_ms: i64) {

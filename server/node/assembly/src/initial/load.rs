@@ -20,7 +20,7 @@ use highwater_wire::java::partition_of_key;
 use highwater_wire::kafka_names::error_text;
 use tokio::time::timeout;
 
-use super::file::{RETENTION, RecordFile, Summary, max_bytes};
+use super::file::{RETENTION, RecordFile, Summary};
 use super::partition::{LATEST, Partition, Patience, Unavailable};
 use super::progress::{Diverged, Progress};
 
@@ -123,7 +123,8 @@ impl<'a> Loader<'a> {
     pub(super) async fn check(&self, file: &RecordFile) -> Result<Summary> {
         let ((target, config), path) = (self.target(file)?, file.path.clone());
         // The second pass gives the warnings.
-        let check = move || Summary::of(json_lines::read(fs::open(path)?, target, |_| {}), &config);
+        let check =
+            move || Summary::of(json_lines::read(fs::open(path)?, target, |_| {})?, &config);
         spawn_blocking(check).await?
     }
 
@@ -182,9 +183,9 @@ impl<'a> Loader<'a> {
         target.inform = Some(Arc::new(move |notice| tracing::info!("{prefix}: {notice}")));
         let open = move || {
             let input = fs::open(&path)?;
-            anyhow::Ok(json_lines::read(input, target, move |warning| {
+            json_lines::read(input, target, move |warning| {
                 tracing::warn!("{source}: {warning}")
-            }))
+            })
         };
         let mut entries: Entries = Box::new(spawn_blocking(open).await??);
         let mut partitions = BTreeMap::new();
@@ -357,7 +358,7 @@ fn next_chunk(mut entries: Entries) -> Result<(Vec<Entry>, Entries)> {
     while bytes < CHUNK_BYTES
         && let Some(entry) = entries.next().transpose()?
     {
-        bytes += max_bytes(&entry);
+        bytes += entry.max_bytes();
         chunk.push(entry);
     }
     Ok((chunk, entries))

@@ -21,7 +21,7 @@ use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, TopicName};
 use kafka_protocol::protocol::Request;
 use tokio::time::{Instant, sleep};
 
-use super::file::{append, fields, max_bytes};
+use super::file::append;
 use super::progress::Progress;
 
 pub(super) const LATEST: i64 = -1;
@@ -124,7 +124,7 @@ impl Partition<'_> {
         let (mut batch, now_ms) = (RecordBatchBuilder::new(), clock::now_ms());
         for entry in &progress.pending {
             if batch.records_count() > 0
-                && batch.uncompressed_size_in_bytes() + max_bytes(entry) > batch_bytes
+                && batch.uncompressed_size_in_bytes() + entry.max_bytes() > batch_bytes
             {
                 break;
             }
@@ -246,9 +246,9 @@ impl Partition<'_> {
 fn is_at(reader: &mut RecordReader<'_>, entry: &Entry) -> Result<bool> {
     // More than the entry has, so that a longer record differs.
     let keep = Keep {
-        field_bytes: max_bytes(entry),
+        field_bytes: entry.max_bytes(),
         headers: entry.headers.len() + 1,
-        header_bytes: max_bytes(entry),
+        header_bytes: entry.max_bytes(),
         is_whole_or_nothing: false,
     };
     let record = reader.read(keep, &mut |_, _, _| {})?;
@@ -257,7 +257,7 @@ fn is_at(reader: &mut RecordReader<'_>, entry: &Entry) -> Result<bool> {
         .chain(record.headers.iter().flatten());
     Ok(stored
         .map(|field| Some(&field.as_ref()?.start[..]))
-        .eq(fields(entry)))
+        .eq(entry.fields()))
 }
 
 fn check(code: i16) -> Result<()> {

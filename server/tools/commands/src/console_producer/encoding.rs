@@ -1,8 +1,7 @@
 //! Encodes the JSON keys and values of `produce` by the schemas of subjects.
 
-use anyhow::{Result, anyhow};
+use anyhow::{Context as _, Result};
 use clap::Args;
-use highwater_host::text::decode_text;
 use highwater_json_lines::{Choice, Entry, Part, SchemaName, Target};
 
 #[derive(Debug, Args)]
@@ -55,9 +54,12 @@ pub(super) fn encode(entry: &mut Entry, target: &mut Target, has_marker: bool) -
             continue;
         };
         if let Some(bytes) = entry.part_mut(part).take() {
-            let json = decode_text(&bytes).map_err(|(_, cause)| anyhow!(cause))?;
+            let json = str::from_utf8(&bytes).context(
+                "the JSON is not UTF-8. To convert it, use --encoding NAME, and not --raw",
+            )?;
+            let json = json.trim_start_matches('\u{feff}');
             if has_marker || json.trim() != "null" {
-                target.encode(entry, part, &choice, &json)?;
+                target.encode(entry, part, &choice, json)?;
             }
         }
     }

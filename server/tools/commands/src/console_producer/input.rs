@@ -1,16 +1,16 @@
 //! Reads and parses the input on a thread of its own, while the main thread sends.
 
-use std::io::Read;
+use std::fs::File;
+use std::io::{self, Seek as _, SeekFrom};
+use std::os::fd::AsFd as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::path::Path;
 
-use anyhow::{Result, anyhow};
+use anyhow::{Error, Result, anyhow};
 use highwater_cluster_client::producer::Record;
-use highwater_json_lines::Contents;
-use highwater_json_lines::input::{Format, Pieces};
+use highwater_json_lines::Survey;
+use highwater_json_lines::input::{Format, Piece, Pieces, Reading};
 use tokio::sync::mpsc;
-
-use crate::error::warn;
 
 /// A chunk has the records of one buffer of input, so that the threads do not wake each other for each record.
 const CHUNKS_AHEAD: usize = 8;
@@ -18,56 +18,96 @@ const MAX_CHUNK_RECORDS: usize = 1024;
 
 pub(super) struct Input {
     /// For error messages.
-    pub(super) name: String,
-    pub(super) source: Box<dyn Read + Send>,
-    pub(super) format: Format,
-    pub(super) contents: Option<Contents>,
-    pub(super) max_record_bytes: usize,
+    name: String,
+    file: File,
+    reading: Reading,
+    pub(super) survey: Option<Survey>,
 }
 
 /// An error is the last item.
 pub(super) type Chunks = mpsc::Receiver<Result<Vec<Record>>>;
 
 impl Input {
-    /// `add_records` receives each piece with the number of its line. The thread is not joined when the tool exits early.
+    /// Opens the file at `path`, or else standard input.
+    pub(super) fn open(path: Option<&Path>, reading: Reading) -> Result<Self> {
+        let (name, file) = match path {
+            Some(path) => (path.display().to_string(), File::open(path)),
+            None => {
+                let own = io::stdin().as_fd().try_clone_to_owned();
+                ("standard input".to_owned(), own.map(File::from))
+            }
+        };
+        Ok(Input {
+            file: file.map_err(unreadable(&name))?,
+            name,
+            reading,
+            survey: None,
+        })
+    }
+
+    /// A handle that shares its position with the others.
+    pub(super) fn handle(&self) -> Result<File> {
+        self.file.try_clone().map_err(unreadable(&self.name))
+    }
+
+    fn pieces(&self) -> Result<Pieces> {
+        Pieces::new(Box::new(self.handle()?), self.reading).map_err(unreadable(&self.name))
+    }
+
+    /// Reads a regular file of text once before the load, so that a refusal leaves nothing behind.
+    fn check(&mut self) -> Result<()> {
+        let unreadable = unreadable(&self.name);
+        let is_text = matches!(self.reading.format, Format::Text | Format::Json);
+        if !is_text || !self.file.metadata().map_err(&unreadable)?.is_file() {
+            return Ok(());
+        }
+        let start = self.file.stream_position().map_err(&unreadable)?;
+        let (mut pieces, mut survey) = (self.pieces()?, self.survey.take());
+        while let Some(piece) = pieces.read().map_err(&unreadable)? {
+            if let Some(survey) = &mut survey
+                && !survey.check(piece)?
+            {
+                break;
+            }
+        }
+        self.file.seek(SeekFrom::Start(start)).map_err(unreadable)?;
+        Ok(())
+    }
+
+    /// `add_records` receives each piece. The thread is not joined when the tool exits early.
     pub(super) fn read(
-        self,
-        mut add_records: impl FnMut(u64, &[u8], &mut Vec<Record>) -> Result<()> + Send + 'static,
+        mut self,
+        mut add_records: impl FnMut(Piece<'_>, &mut Vec<Record>) -> Result<()> + Send + 'static,
     ) -> Result<Chunks> {
         let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
-        let mut lines = Pieces::new(self.source, self.format, Arc::new(warn))
-            .with_contents(self.contents)
-            .with_records_up_to(self.max_record_bytes);
-        // Returns whether more may follow.
-        let mut fill = move |chunk: &mut Vec<Record>| -> Result<bool> {
-            let unreadable = |error| anyhow!("Cannot read {}: {error}.", self.name);
-            while let Some((number, line)) = lines.read().map_err(unreadable)? {
-                add_records(number, line, chunk)?;
-                if chunk.len() >= MAX_CHUNK_RECORDS || !lines.is_ready() {
-                    return Ok(true);
-                }
-            }
-            Ok(false)
-        };
         // The schemas' depth limits assume a stack like the main thread's.
         let thread = std::thread::Builder::new().stack_size(8 << 20);
         let started = thread.spawn(move || {
-            loop {
-                let mut chunk = Vec::new();
-                // A panic must not look like the end of the input.
-                let filled = catch_unwind(AssertUnwindSafe(|| fill(&mut chunk)));
-                let filled =
-                    filled.unwrap_or_else(|_| Err(anyhow!("Reading the input has failed.")));
-                if matches!(filled, Ok(false)) && chunk.is_empty() {
-                    return Ok(());
+            let mut chunk = Vec::new();
+            let read_all = || {
+                self.check()?;
+                let mut pieces = self.pieces()?;
+                while let Some(piece) = pieces.read().map_err(unreadable(&self.name))? {
+                    add_records(piece, &mut chunk)?;
+                    if chunk.len() >= MAX_CHUNK_RECORDS || !pieces.is_ready() {
+                        sender.blocking_send(Ok(std::mem::take(&mut chunk)))?;
+                    }
                 }
+                Ok(())
+            };
+            // A panic must not look like the end of the input.
+            let read = catch_unwind(AssertUnwindSafe(read_all));
+            let read = read.unwrap_or_else(|_| Err(anyhow!("Reading the input has failed.")));
+            if !chunk.is_empty() {
                 sender.blocking_send(Ok(chunk))?;
-                if let Err(error) = filled {
-                    return sender.blocking_send(Err(error));
-                }
             }
+            read.or_else(|error| sender.blocking_send(Err(error)))
         });
         started.map_err(|error| anyhow!("Cannot start a thread: {error}."))?;
         Ok(receiver)
     }
+}
+
+fn unreadable(name: &str) -> impl Fn(io::Error) -> Error {
+    move |error| anyhow!("Cannot read {name}: {error}.")
 }

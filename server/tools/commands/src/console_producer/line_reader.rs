@@ -1,8 +1,9 @@
-//! Parses lines of headers, key and value, as Kafka's LineMessageReader does.
+//! Parses lines of headers, key and value, as Kafka's LineMessageReader does. Unlike that, it keeps bytes that are not
+//! UTF-8.
 
 use bytes::Bytes;
 use highwater_json_lines::Entry;
-use regex::Regex;
+use regex::bytes::Regex;
 
 use crate::properties::Properties;
 
@@ -57,9 +58,11 @@ impl LineReader {
             key_separator,
             parses_headers: flag("parse.headers"),
             headers_delimiter,
-            headers_separator: highwater_pattern::anywhere(&headers).map_err(|error| {
-                format!("headers.separator is not a valid regular expression: {error}.")
-            })?,
+            headers_separator: highwater_pattern::anywhere(&headers)
+                .and_then(|translated| Regex::new(translated.as_str()))
+                .map_err(|error| {
+                    format!("headers.separator is not a valid regular expression: {error}.")
+                })?,
             headers_key_separator,
             ignores_errors: flag("ignore.error"),
             null_marker: null_marker.map(str::to_owned),
@@ -70,19 +73,16 @@ impl LineReader {
     /// The record of a line, without a timestamp. The text of an error is Kafka's.
     pub(super) fn record(&mut self, line: &[u8]) -> Result<Entry, String> {
         self.line_number += 1;
-        let line = String::from_utf8_lossy(line);
         let (delimiter, separator) = (&self.headers_delimiter, &self.key_separator);
-        let (mut headers, mut key, mut value) = (None, None, &*line);
+        let (mut headers, mut key, mut value) = (None, None, line);
         if self.parses_headers {
-            (headers, value) = self.part(&line, value, delimiter, "headers delimiter")?;
+            (headers, value) = self.part(line, value, delimiter, "headers delimiter")?;
         }
         if self.parses_key {
-            (key, value) = self.part(&line, value, separator, "key separator")?;
+            (key, value) = self.part(line, value, separator, "key separator")?;
         }
         let headers = match headers {
-            Some(headers) if self.null_marker.as_deref() != Some(headers) => {
-                self.headers(headers)?
-            }
+            Some(headers) if !self.is_null(headers) => self.headers(headers)?,
             _ => Vec::new(),
         };
         Ok(Entry {
@@ -94,48 +94,57 @@ impl LineReader {
         })
     }
 
-    fn bytes(&self, text: &str) -> Option<Bytes> {
-        (self.null_marker.as_deref() != Some(text)).then(|| Bytes::from(text.to_owned()))
+    fn is_null(&self, text: &[u8]) -> bool {
+        self.null_marker.as_deref().map(str::as_bytes) == Some(text)
+    }
+
+    fn bytes(&self, text: &[u8]) -> Option<Bytes> {
+        (!self.is_null(text)).then(|| Bytes::copy_from_slice(text))
     }
 
     /// Splits the text into the parts before and after the separator.
     fn part<'a>(
         &self,
-
-        line: &str,
-        rest: &'a str,
+        line: &[u8],
+        rest: &'a [u8],
         separator: &str,
         name: &str,
-    ) -> Result<(Option<&'a str>, &'a str), String> {
-        match rest.split_once(separator) {
+    ) -> Result<(Option<&'a [u8]>, &'a [u8]), String> {
+        match split_once(rest, separator) {
             Some((part, rest)) => Ok((Some(part), rest)),
             None if self.ignores_errors => Ok((None, rest)),
             None => Err(format!(
-                "No {name} found on line number {}: '{line}'",
-                self.line_number
+                "No {name} found on line number {}: '{}'",
+                self.line_number,
+                String::from_utf8_lossy(line)
             )),
         }
     }
 
-    fn headers(&self, headers: &str) -> Result<Vec<(Bytes, Option<Bytes>)>, String> {
-        let mut pairs: Vec<&str> = self.headers_separator.split(headers).collect();
+    fn headers(&self, headers: &[u8]) -> Result<Vec<(Bytes, Option<Bytes>)>, String> {
+        let mut pairs = Vec::from_iter(self.headers_separator.split(headers));
         // Java's `split` drops trailing empty strings.
-        while pairs.len() > 1 && pairs.last() == Some(&"") {
-            pairs.pop();
-        }
-        let header = |pair: &str| match pair.split_once(&self.headers_key_separator) {
-            Some((key, _)) if self.null_marker.as_deref() == Some(key) => Err(format!(
-                "Header keys should not be equal to the null marker '{key}' as they can't be null"
+        while pairs.len() > 1 && pairs.pop_if(|it| it.is_empty()).is_some() {}
+        let header = |pair: &[u8]| match split_once(pair, &self.headers_key_separator) {
+            Some((key, _)) if self.is_null(key) => Err(format!(
+                "Header keys should not be equal to the null marker '{}' as they can't be null",
+                String::from_utf8_lossy(key)
             )),
-            Some((key, value)) => Ok((Bytes::from(key.to_owned()), self.bytes(value))),
-            None if self.ignores_errors => Ok((Bytes::from(pair.to_owned()), None)),
+            Some((key, value)) => Ok((Bytes::copy_from_slice(key), self.bytes(value))),
+            None if self.ignores_errors => Ok((Bytes::copy_from_slice(pair), None)),
             None => Err(format!(
-                "No header key separator found in pair '{pair}' on line number {}",
+                "No header key separator found in pair '{}' on line number {}",
+                String::from_utf8_lossy(pair),
                 self.line_number
             )),
         };
         pairs.into_iter().map(header).collect()
     }
+}
+
+fn split_once<'a>(text: &'a [u8], separator: &str) -> Option<(&'a [u8], &'a [u8])> {
+    let at = memchr::memmem::find(text, separator.as_bytes())?;
+    Some((&text[..at], &text[at + separator.len()..]))
 }
 
 fn check(separators: &[(&str, String); 4], null_marker: Option<&str>) -> Result<(), String> {

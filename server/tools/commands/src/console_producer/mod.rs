@@ -12,13 +12,13 @@ mod target;
 use std::io::{self, IsTerminal as _, Write};
 use std::time::Duration;
 
-use anyhow::{Error, Result, bail};
+use anyhow::{Error, Result, bail, ensure};
 pub(crate) use arguments::ConsoleProducerArguments;
 use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
 use highwater_cluster_client::producer::{Pending, Producer, ProducerConfig, Record};
 use highwater_host::clock::now_ms;
 use highwater_json_lines::Entry;
-use highwater_json_lines::input::Format;
+use highwater_json_lines::input::{Format, Reading};
 use tokio::time::{Instant, timeout};
 
 use self::input::{Chunks, Input};
@@ -30,19 +30,16 @@ use crate::signals::Signals;
 pub(super) async fn run(arguments: ConsoleProducerArguments, out: &mut dyn Write) -> Result<()> {
     let mut reader = LineReader::new(&arguments.reader_properties()?).map_err(Error::msg)?;
     let mut work = Work::new(arguments, Mode::Kafka, out)?;
-    let input = Input {
-        name: "standard input".to_owned(),
-        source: Box::new(io::stdin()),
-        format: Format::RawLines,
-        contents: None,
-        max_record_bytes: work.config.max_request_size,
-    };
-    let chunks = input.read(move |_, line, records| {
-        let entry = reader.record(strip_end(line)).map_err(Error::msg)?;
+    let input = Input::open(None, Reading::of(Format::RawLines))?;
+    let chunks = input.read(move |line, records| {
+        let entry = reader.record(strip_end(line.bytes)).map_err(Error::msg)?;
         records.push(record_of(entry));
         Ok(())
     })?;
-    work.run(chunks, out).await
+    work.run(chunks, out).await?;
+    // Each has been reported.
+    ensure!(work.counts.failed == 0, Exit(1));
+    Ok(())
 }
 
 /// Which command runs, and so how it takes a failure.

@@ -1,7 +1,6 @@
 //! `highwater produce`: `console-producer` with kcat's options for keys, headers, a partition and a file.
 
-use std::fs::File;
-use std::io::{self, IsTerminal as _, Read, Write};
+use std::io::{self, IsTerminal as _, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -10,8 +9,8 @@ use bytes::Bytes;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use highwater_cluster_client::producer::Record;
-use highwater_json_lines::input::Format;
-use highwater_json_lines::{Contents, Decimals, Entry, Part, Reader, Target, is_export};
+use highwater_json_lines::input::{Format, Reading};
+use highwater_json_lines::{Contents, Decimals, Encoding, Entry, Part, Reader, Target, is_export};
 use serde::de::IgnoredAny;
 
 use super::encoding::{SchemaOptions, encode};
@@ -23,6 +22,7 @@ use crate::schemas::FIELDS;
 
 /// The options that make Kafka's line reader parse the input.
 const READER: [&str; 3] = ["reader_property", "property", "reader_config"];
+const EARLIER_LINES: &str = " The lines before it were sent.";
 
 #[derive(Debug, Args)]
 pub(crate) struct ProduceArguments {
@@ -70,11 +70,15 @@ pub(crate) struct ProduceArguments {
     #[arg(long, value_name = "digits|bytes", requires = "json")]
     decimals: Option<Decimals>,
 
+    /// Encoding of an input without a byte-order mark, such as windows-1252 or utf-16le [default: utf-8]
+    #[arg(long, value_name = "NAME", conflicts_with = "raw")]
+    encoding: Option<Encoding>,
+
     /// Send the bytes between line feeds as they are, without converting text to UTF-8
     #[arg(long, conflicts_with_all = READER)]
     raw: bool,
 
-    /// Send all the input as one record, byte for byte
+    /// Send all the input as one record; byte for byte, unless --encoding or --schema makes it text
     #[arg(long, conflicts_with_all = READER, conflicts_with = "raw")]
     whole: bool,
 
@@ -133,15 +137,29 @@ pub(crate) async fn run(
     };
     let mut work = Work::new(console, mode, out)?;
     work.partition = arguments.partition;
+    let choices = arguments.schemas.choices();
+    let is_text = arguments.encoding.is_some() || choices.iter().any(|it| it.0 == Part::Value);
+    let max_record_bytes = work.config.max_request_size;
     let format = match (arguments.json, arguments.whole, arguments.raw) {
         (true, ..) => Format::Json,
-        (_, true, _) => Format::Whole(work.config.max_request_size as u64),
+        (_, true, _) if is_text => Format::WholeText(max_record_bytes as u64),
+        (_, true, _) => Format::Whole(max_record_bytes as u64),
         (.., true) => Format::RawLines,
         _ => Format::Text,
     };
-    let input = open(arguments.file, format, contents, &mut work)?;
+    let reading = Reading {
+        encoding: arguments.encoding,
+        contents,
+        max_record_bytes,
+        ..Reading::of(format)
+    };
+    let mut input = Input::open(arguments.file.as_deref(), reading)?;
+    let has_file = arguments.file.is_some();
+    work.is_typed &= !has_file;
+    if !work.is_typed && io::stderr().is_terminal() && (has_file || arguments.json) {
+        work.progress = Some(Progress::new(input.handle()?));
+    }
     work.check_connection().await?;
-    let choices = arguments.schemas.choices();
     let mut target = work.target(!choices.is_empty()).await?;
     for (part, choice) in choices {
         target.choose(part, choice)?;
@@ -158,13 +176,21 @@ pub(crate) async fn run(
         let mut reader = Reader::new(target);
         reader.is_base64 =
             Part::BOTH.map(|part| arguments.base64.iter().any(|it| it == part.name()));
-        input.read(move |number, object, records| {
-            let read = reader.read(number, object, &mut |mut entry| {
+        input.survey = Some(reader.survey());
+        input.read(move |object, records| {
+            let read = reader.read(object, &mut |mut entry| {
                 entry.headers.extend_from_slice(&headers);
                 records.push(record_of(entry));
             });
             print_warnings(&mut reader.target);
-            read.map_err(|cause| bad_line(number, &cause))
+            read.map_err(|cause| {
+                let rest = if reader.is_holding() {
+                    ""
+                } else {
+                    EARLIER_LINES
+                };
+                anyhow!("{}.{rest}", cause.to_string().trim_end_matches('.'))
+            })
         })?
     } else {
         let mut parser = LineParser {
@@ -177,8 +203,8 @@ pub(crate) async fn run(
             headers,
             has_hinted: false,
         };
-        input.read(move |number, line, records| {
-            records.extend(parser.record(number, line)?);
+        input.read(move |piece, records| {
+            records.extend(parser.record(piece.line, piece.bytes)?);
             Ok(())
         })?
     };
@@ -194,38 +220,10 @@ pub(crate) async fn run(
     Ok(())
 }
 
-/// Also decides whether `work` prompts, or shows its progress.
-fn open(
-    path: Option<PathBuf>,
-    format: Format,
-    contents: Option<Contents>,
-    work: &mut Work,
-) -> Result<Input> {
-    let name = (path.as_ref()).map_or("standard input".to_owned(), |it| it.display().to_string());
-    let unreadable = |error| anyhow!("Cannot read {name}: {error}.");
-    let file = path.map(File::open).transpose().map_err(unreadable)?;
-    work.is_typed &= file.is_none();
-    if !work.is_typed && io::stderr().is_terminal() && (file.is_some() || format == Format::Json) {
-        let file = file.as_ref().map(File::try_clone).transpose();
-        work.progress = Some(Progress::new(file.map_err(unreadable)?));
-    }
-    let source: Box<dyn Read + Send> = match file {
-        Some(file) => Box::new(file),
-        None => Box::new(io::stdin()),
-    };
-    Ok(Input {
-        name,
-        source,
-        format,
-        contents,
-        max_record_bytes: work.config.max_request_size,
-    })
-}
-
 fn bad_line(number: u64, cause: &Error) -> Error {
     let cause = cause.to_string();
     anyhow!(
-        "Line {number}: {}. The lines before it were sent.",
+        "Line {number}: {}.{EARLIER_LINES}",
         cause.trim_end_matches('.')
     )
 }
@@ -250,7 +248,7 @@ struct LineParser {
 
 impl LineParser {
     fn record(&mut self, number: u64, line: &[u8]) -> Result<Option<Record>> {
-        let is_line = !matches!(self.format, Format::Whole(_));
+        let is_line = !matches!(self.format, Format::Whole(_) | Format::WholeText(_));
         let is_blank = is_line && line.trim_ascii().is_empty();
         if is_blank && self.target.chosen(Part::Value).is_some() {
             self.reader.line_number += 1;
@@ -299,7 +297,7 @@ impl LineParser {
         let mut places = if is_json { json.byte_offset() } else { 0 }..line.len();
         let Some(at) = places.find(|at| line[*at..].starts_with(separator.as_bytes())) else {
             bail!(
-                "Line {} has no key separator {separator:?}. The lines before it were sent.",
+                "Line {} has no key separator {separator:?}.{EARLIER_LINES}",
                 entry.line
             );
         };

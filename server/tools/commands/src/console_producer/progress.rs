@@ -44,13 +44,13 @@ impl Counts {
 /// standard error is gone.
 pub(super) struct Progress {
     /// Shares its position with the reader's handle.
-    file: Option<File>,
+    file: File,
     next: Instant,
     is_shown: bool,
 }
 
 impl Progress {
-    pub(super) fn new(file: Option<File>) -> Self {
+    pub(super) fn new(file: File) -> Self {
         Progress {
             file,
             next: Instant::now() + INTERVAL,
@@ -69,7 +69,7 @@ impl Progress {
 
     /// `None` for a pipe.
     fn percent(&self) -> Option<u64> {
-        let mut file = self.file.as_ref()?;
+        let mut file = &self.file;
         (100 * file.stream_position().ok()?).checked_div(file.metadata().ok()?.len())
     }
 }

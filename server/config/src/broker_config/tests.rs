@@ -41,7 +41,7 @@ fn a_number_that_misses_the_requirement_of_its_row_is_refused() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 43] = [
+    const READ_BY_HAND: [&str; 44] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
@@ -57,6 +57,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "http.console.principal",
         "http.listeners",
         "http.password",
+        "http.sasl.users",
         "http.ssl.key.password",
         "http.ssl.keystore.location",
         "http.ssl.keystore.password",

@@ -28,7 +28,7 @@ async fn no_damage_makes_a_login_of_a_wrong_password_or_an_expired_token() {
         ("unsecuredLoginStringClaim_sub", "a"),
     ];
     for mechanism in Mechanism::ALL {
-        let server = server(mechanism, &[("user_a,b", "right")]);
+        let server = server(mechanism, &[("user_a,b", "right"), options[2]]);
         let (_, first) = client(mechanism, &options).begin().await.unwrap();
         for seed in 0..ROUNDS {
             let mut exchange = server.begin();

@@ -86,7 +86,7 @@ fn what_is_not_built_in_is_refused_by_name() {
     let entries = [("sasl.server.callback.handler.class", handler)];
     assert!(refusal(Mechanism::Plain, &entries).contains(handler));
     assert!(refusal(Mechanism::Plain, &[]).contains("PlainLoginModule"));
-    assert!(refusal(Mechanism::OAuthBearer, &[]).contains("OAuthBearerLoginModule"));
+    assert!(refusal(Mechanism::OAuthBearer, &[]).contains("would accept unsigned tokens"));
     assert!(
         Mechanism::parse("GSSAPI")
             .unwrap_err()

@@ -16,6 +16,7 @@ use super::BoxFuture;
 use super::outage::Outage;
 use crate::cluster::deletions::Deletion;
 use crate::log_at;
+use crate::runtime::log_names;
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use crate::state::isr::IsrProposal;
 
@@ -171,7 +172,7 @@ impl AlterPartitionQueue {
                 Err(error) => {
                     let level = outage.on_failure(clock::now());
                     log_at!(
-                        level, %error, partitions = batch.len(),
+                        level, name: log_names::OUTAGE, %error, partitions = batch.len(),
                         "the controller did not respond to an ISR change (AlterPartition); retrying"
                     );
                     self.put_back(batch.into_values());

@@ -52,6 +52,7 @@ mod flush_queues;
 #[doc(hidden)]
 pub mod follower_disks;
 pub mod leader_endpoint;
+pub mod log_names;
 pub mod low_watermark_wait;
 pub mod metrics;
 pub mod offset_watch;

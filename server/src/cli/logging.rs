@@ -12,6 +12,7 @@ use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 use super::log_budget::LogBudget;
+use super::log_events::AsEvents;
 use super::log_filter::LogFilter;
 use super::log_targets::expand_library_paths;
 use super::{LogFormat, StartArguments};
@@ -35,7 +36,12 @@ pub(super) fn begin(
     let (filter, format) = settings(arguments, variable)?;
     let filter = LogFilter::new(filter);
     let levels = Arc::clone(&filter.levels);
-    install(filter, format, BoxMakeWriter::new(|| Stderr))?;
+    install(
+        filter,
+        format,
+        arguments.log_events,
+        BoxMakeWriter::new(|| Stderr),
+    )?;
     highwater_broker::loggers::serve(levels);
     Ok(())
 }
@@ -52,7 +58,7 @@ pub(super) fn begin_for_nodes(
 ) -> Result<(), String> {
     let lines = Arc::new(NodeLines(Box::new(on_line)));
     let filter = LogFilter::new(parse_filter(filter)?);
-    install(filter, format, BoxMakeWriter::new(lines))
+    install(filter, format, false, BoxMakeWriter::new(lines))
 }
 
 /// Writes a whole log line to stderr. If that fails, as on a full disk or a pipe without a reader, the line is dropped
@@ -115,12 +121,23 @@ impl io::Write for &NodeLines {
     }
 }
 
-fn install(filter: LogFilter, format: LogFormat, writer: BoxMakeWriter) -> Result<(), String> {
+fn install(
+    filter: LogFilter,
+    format: LogFormat,
+    as_events: bool,
+    writer: BoxMakeWriter,
+) -> Result<(), String> {
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(writer)
         // The library would report them with `eprintln!`, which panics when stderr is what has failed.
         .log_internal_errors(false);
     let lines = match format {
+        LogFormat::Json if as_events => lines
+            .json()
+            .flatten_event(true)
+            .map_event_format(AsEvents)
+            .boxed(),
+        LogFormat::Text if as_events => lines.with_ansi(false).map_event_format(AsEvents).boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
         LogFormat::Text => lines.with_ansi(io::stderr().is_terminal()).boxed(),
     };

@@ -14,6 +14,7 @@ mod initial_controllers;
 mod initial_users;
 mod link_tools;
 mod log_budget;
+mod log_events;
 mod log_filter;
 mod log_targets;
 mod logging;
@@ -149,6 +150,10 @@ pub struct StartArguments {
     /// Open the ports of 127.0.0.1 on ::1 too, as for the default addresses
     #[arg(long, hide = true)]
     both_loopbacks: bool,
+
+    /// Log in the form that `highwater cluster` reads
+    #[arg(long, hide = true)]
+    log_events: bool,
 }
 
 /// Form of the log lines.

@@ -20,6 +20,7 @@ use crate::runtime::context::ReplicaContext;
 use crate::runtime::leader_endpoint::{
     FetchRequest, FetchResponse, FetchedRemovals, LeaderEndpoint, LeaderEndpointError,
 };
+use crate::runtime::log_names;
 use crate::runtime::outage::Outage;
 use crate::runtime::partition::{FollowError, Partition};
 use crate::state::follower::FollowerState;
@@ -258,7 +259,7 @@ impl Fetcher {
                 self.followed.set_failure(Some(error.to_string()));
                 let level = failures.outage.on_failure(clock::now());
                 log_at!(
-                    level, leader = %self.leader, %error, failures = failures.count,
+                    level, name: log_names::OUTAGE, leader = %self.leader, %error, failures = failures.count,
                     "a replica fetch got no answer from the leader"
                 );
             }

@@ -18,6 +18,7 @@ use thiserror::Error;
 
 use super::role::{Partition, Role};
 use crate::runtime::leader_endpoint::FetchedRecords;
+use crate::runtime::log_names;
 use crate::state::follower::{
     FetchPosition, FollowerState, follower_high_watermark, follower_log_start_offset,
     has_unverifiable_tail,
@@ -334,7 +335,7 @@ impl Partition {
         } else {
             tracing::Level::DEBUG
         };
-        crate::log_at!(level, %topic_partition, %leader_epoch, offset, log_end_offset, high_watermark, "the leader's log diverges, truncating");
+        crate::log_at!(level, name: log_names::TRUNCATION, %topic_partition, %leader_epoch, offset, log_end_offset, high_watermark, "the leader's log diverges, truncating");
         self.context.metrics().truncations.add(1);
         Ok(self.truncate_diverged(offset)?)
     }

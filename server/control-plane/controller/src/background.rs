@@ -35,6 +35,7 @@ use highwater_replication::cluster::full_disks::replace_full_leaders;
 use highwater_replication::cluster::liveness::BrokerLiveness;
 use highwater_replication::cluster::stalled_leaders::{replace_stalled_leaders, stalled_brokers};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord, ReplicationDefaults};
+use highwater_replication::runtime::log_names;
 use highwater_storage::BrokerId;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
@@ -233,7 +234,7 @@ impl Work {
             });
             match fenced.await {
                 Ok(Ok(Some(BrokerId(broker_id)))) => {
-                    tracing::warn!(broker_id, "fenced a broker that is silent");
+                    tracing::warn!(name: log_names::OUTAGE, broker_id, "fenced a broker that is silent");
                 }
                 Ok(Ok(None)) => return,
                 Ok(Err(error)) => {

@@ -8,6 +8,7 @@ use highwater_host::clock;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::registration::ControllerRegistrationRequest as Registration;
 use highwater_replication::log_at;
+use highwater_replication::runtime::log_names;
 use highwater_replication::runtime::outage::Outage;
 use highwater_wire::kafka_names::error_text;
 use highwater_wire::strings::text;
@@ -87,7 +88,7 @@ pub async fn keep_registered(
         };
         let level = outage.on_failure(clock::now());
         log_at!(
-            level,
+            level, name: log_names::OUTAGE,
             reason,
             "this controller is not registered yet with the active controller; retrying"
         );

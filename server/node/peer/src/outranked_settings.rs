@@ -7,6 +7,7 @@
 use highwater_config::{ConfigSource, DynamicConfig};
 use highwater_replication::cluster::acls::host_warnings;
 use highwater_replication::cluster::{ClusterImage, ConfigResource};
+use highwater_replication::runtime::log_names;
 use highwater_storage::BrokerId;
 
 use super::internal_topics::InternalTopic;
@@ -17,7 +18,12 @@ const ALTER: &str = "highwater configs --bootstrap-server HOST:PORT --alter";
 /// Warns of each such setting, with the command that puts it into effect. `image` must be current.
 pub fn warn_of_outranked_settings(config: &DynamicConfig, image: &ClusterImage) {
     for warning in warnings(config, image) {
-        tracing::warn!("{warning}");
+        // A warning about a setting begins with its key.
+        if warning.starts_with(MIN_INSYNC_REPLICAS) {
+            tracing::warn!(name: log_names::OUTRANKED_MIN_ISR, "{warning}");
+        } else {
+            tracing::warn!("{warning}");
+        }
     }
 }
 

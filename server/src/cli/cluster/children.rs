@@ -13,6 +13,7 @@ use tokio::sync::mpsc;
 use super::output::print_line;
 use super::plan::NodePlan;
 use super::write_file;
+use crate::cli::log_events::LogEvent;
 use crate::cli::ready::STOPPING_LINE;
 use crate::cli::secure;
 use crate::cli::settings::is_config_variable;
@@ -26,7 +27,7 @@ pub(super) enum NodeEvent {
     /// It has printed that it is ready.
     Ready { id: u16, line: String },
     /// It has written a line to its log.
-    Logged { id: u16, line: String },
+    Logged { id: u16, event: LogEvent },
     /// It has begun to stop.
     Stopping { id: u16 },
     /// It has ended, and all that it has printed came before.
@@ -123,7 +124,7 @@ fn command(
         .arg("start")
         .arg(&plan.properties_file)
         .args(["--cluster-id", cluster_id, "--until-stdin-closes"])
-        .arg("--both-loopbacks")
+        .args(["--both-loopbacks", "--log-events"])
         .args(log.into_iter().flat_map(|filter| ["--log", filter]))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -147,7 +148,10 @@ async fn follow(
     events: &mpsc::Sender<NodeEvent>,
 ) -> std::io::Result<ExitStatus> {
     let log = pass_on(child.stderr.take(), events, |line| {
-        Some(NodeEvent::Logged { id, line })
+        Some(NodeEvent::Logged {
+            id,
+            event: LogEvent::read(line),
+        })
     });
     // The other lines are the examples of a single broker; ours name all of them.
     let state = pass_on(child.stdout.take(), events, |line| {

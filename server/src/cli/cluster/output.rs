@@ -9,12 +9,13 @@ use std::process::ExitStatus;
 use std::time::Instant;
 
 use anyhow::Context as _;
+use highwater_replication::runtime::log_names;
 
 use super::arguments::DEFAULT_DATA_DIR;
-use super::folder::MIN_INSYNC_REPLICAS;
 use super::outage::{NO_MAJORITY, Outages};
 use super::plan::NodePlan;
 use super::story::Story;
+use crate::cli::log_events::LogEvent;
 use crate::cli::logging::{FILTER_VARIABLE, FORMAT_VARIABLE};
 use crate::cli::print;
 use crate::cli::ready::program;
@@ -42,8 +43,8 @@ pub(super) struct Output {
     has_told_of_majority: bool,
     /// `--data-dir` with a blank before it, unless it is the default.
     data_dir_option: String,
-    /// The words of a warning that is not printed.
-    left_out: Option<String>,
+    /// The name of a warning that is not printed.
+    left_out: Option<&'static str>,
 }
 
 impl Output {
@@ -70,9 +71,7 @@ impl Output {
 
     /// The nodes warn that their `min.insync.replicas` has no effect, which is untrue if this run applies it.
     pub(super) fn leave_out_min_isr_warnings(&mut self) {
-        self.left_out = Some(format!(
-            "{MIN_INSYNC_REPLICAS} in this node's settings has no effect"
-        ));
+        self.left_out = Some(log_names::OUTRANKED_MIN_ISR);
     }
 
     pub(super) fn has_log_files(&self) -> bool {
@@ -103,16 +102,19 @@ impl Output {
     }
 
     /// `has_outage` says that a node is down, stopping, or starting again.
-    pub(super) fn on_logged(&mut self, node: &NodePlan, line: &str, has_outage: bool) {
-        let is_shown = (self.left_out.as_ref()).is_none_or(|words| !line.contains(words));
+    pub(super) fn on_logged(&mut self, node: &NodePlan, event: &LogEvent, has_outage: bool) {
+        let is_shown = self.left_out != Some(&event.name);
         match &mut self.story {
             Some((story, files)) => {
-                files.append(node, line);
+                files.append(node, &event.line);
                 if is_shown {
-                    print_all(story.on_line(node, line, has_outage, Instant::now()));
+                    print_all(story.on_logged(node, event, has_outage, Instant::now()));
                 }
             }
-            None if is_shown => print_line(&node.name, line),
+            None if is_shown => event
+                .line
+                .lines()
+                .for_each(|line| print_line(&node.name, line)),
             None => {}
         }
     }

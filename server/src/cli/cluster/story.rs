@@ -2,29 +2,14 @@
 
 use std::time::{Duration, Instant};
 
+use highwater_replication::runtime::log_names::{OUTAGE, STATE_CHANGE, TRUNCATION};
+
 use super::plan::NodePlan;
 use super::repeats::Repeats;
 use super::teller::{Change, Teller};
+use crate::cli::log_events::{LogEvent, Severity};
 
-/// The module that logs the changes of leaders and ISRs, and what ends each of its lines.
-const STATE_CHANGE: &str = "highwater_broker::broker::state_change";
-const OFFSET_FIELD: &str = " metadata_offset=";
-const TRUNCATION: &str = "the leader's log diverges, truncating";
-
-/// How the warnings begin that say no more than that another node is away.
-const OF_OUTAGES: [&str; 10] = [
-    "fenced a broker that is silent",
-    "partitions have no leader",
-    "a replica fetch got no answer",
-    "another controller does not answer",
-    "the active controller steps down",
-    "the controller did not respond",
-    "this broker is fenced, or no heartbeat",
-    "this broker hears neither a controller",
-    "this broker's registration or heartbeat request",
-    "this controller is not registered yet",
-];
-/// How long such a warning is held back: the other nodes may notice an end before this process does.
+/// How long the warning of an outage is held back: the other nodes may notice an end before this process does.
 const HOLD: Duration = Duration::from_millis(500);
 
 /// Its methods return the lines to print.
@@ -60,30 +45,27 @@ impl Story {
     }
 
     /// `has_outage` says that a node is known to be away.
-    pub(super) fn on_line(
+    pub(super) fn on_logged(
         &mut self,
         node: &NodePlan,
-        line: &str,
+        event: &LogEvent,
         has_outage: bool,
         now: Instant,
     ) -> Vec<String> {
-        // Other lines say why a node cannot start, or are a panic's.
-        let (level, target, message) = parts(line).unwrap_or(("", "", line));
-        let name = node.title();
-        let text = match level {
-            "INFO" if target == STATE_CHANGE => {
-                let changes =
-                    change(node, message, now).map(|change| self.teller.on_change(change));
+        let (name, message) = (node.title(), &event.text);
+        let text = match event.severity {
+            Severity::Info if event.name == STATE_CHANGE => {
+                let changes = change(node, event, now).map(|change| self.teller.on_change(change));
                 self.add_changes(changes.unwrap_or_default());
                 None
             }
-            "INFO" => truncation(node, message),
-            "WARN" => Some(format!("{name}: warning: {message}")),
-            "ERROR" => Some(format!("{name}: error: {message}")),
-            "" => Some(format!("{name}: {message}")),
-            _ => None,
+            Severity::Info if event.name == TRUNCATION => truncation(node, event),
+            Severity::Info | Severity::Detail => None,
+            Severity::Warning => Some(format!("{name}: warning: {message}")),
+            Severity::Error => Some(format!("{name}: error: {message}")),
+            Severity::Printed => Some(format!("{name}: {message}")),
         };
-        let is_of_outage = OF_OUTAGES.iter().any(|start| message.starts_with(start));
+        let is_of_outage = event.name == OUTAGE;
         if let Some(text) = text
             && !(is_of_outage && has_outage)
             // The node's name is in the paths of its files.
@@ -135,31 +117,17 @@ impl Story {
     }
 }
 
-/// The level, the module and the rest of a line of the log.
-fn parts(line: &str) -> Option<(&str, &str, &str)> {
-    let (time, rest) = line.split_once(' ')?;
-    let (level, rest) = rest.trim_start().split_once(' ')?;
-    let (target, message) = rest.split_once(": ")?;
-    let is_time = time.starts_with(|first: char| first.is_ascii_digit()) && time.ends_with('Z');
-    is_time.then_some((level, target, message))
-}
-
-fn change(node: &NodePlan, message: &str, read_at: Instant) -> Option<Change> {
-    let (text, offset) = message.rsplit_once(OFFSET_FIELD)?;
+fn change(node: &NodePlan, event: &LogEvent, read_at: Instant) -> Option<Change> {
     Some(Change {
         node: node.id,
-        metadata_offset: offset.parse().ok()?,
-        text: text.to_owned(),
+        metadata_offset: event.fields.get("metadata_offset")?.parse().ok()?,
+        text: event.fields.get("message")?.clone(),
         read_at,
     })
 }
 
-fn truncation(node: &NodePlan, message: &str) -> Option<String> {
-    let fields = message.strip_prefix(TRUNCATION)?;
-    let field = |name: &str| {
-        let mut fields = fields.split(' ');
-        fields.find_map(|field| field.strip_prefix(name)?.strip_prefix('='))
-    };
+fn truncation(node: &NodePlan, event: &LogEvent) -> Option<String> {
+    let field = |name: &str| event.fields.get(name);
     Some(format!(
         "{}: {} truncates its log from offset {} to {}, where it diverges from the leader's",
         field("topic_partition")?,
@@ -174,8 +142,13 @@ mod tests {
     use super::super::plan::tests::plan;
     use super::*;
 
-    fn log_line(level: &str, target: &str, message: &str) -> String {
-        format!("2027-01-04T10:00:00.000000Z {level:>5} {target}: {message}")
+    fn logged(severity: Severity, name: &str, text: &str) -> LogEvent {
+        LogEvent {
+            severity,
+            name: name.to_owned(),
+            text: text.to_owned(),
+            ..LogEvent::default()
+        }
     }
 
     #[test]
@@ -183,14 +156,17 @@ mod tests {
         let (nodes, now, mut story) = (plan(3).nodes().unwrap(), Instant::now(), Story::default());
         story.on_banner(None);
         let fence = |story: &mut Story, id, has_outage| {
-            let warning = log_line("WARN", "a::b", &format!("{} broker_id={id}", OF_OUTAGES[0]));
-            let change = log_line(
-                "INFO",
-                STATE_CHANGE,
-                &format!("t-0: without {id}{OFFSET_FIELD}{id}"),
-            );
-            [warning, change]
-                .map(|line| story.on_line(&nodes[0], &line, has_outage, now))
+            let warning = format!("fenced a broker that is silent broker_id={id}");
+            let fields = [
+                ("message", format!("t-0: without {id}")),
+                ("metadata_offset", format!("{id}")),
+            ];
+            let change = LogEvent {
+                fields: fields.map(|(name, value)| (name.to_owned(), value)).into(),
+                ..logged(Severity::Info, STATE_CHANGE, "")
+            };
+            [logged(Severity::Warning, OUTAGE, &warning), change]
+                .map(|event| story.on_logged(&nodes[0], &event, has_outage, now))
                 .concat()
         };
         assert_eq!(fence(&mut story, 1, true), ["t-0: without 1"]);
@@ -210,40 +186,20 @@ mod tests {
     #[test]
     fn what_all_nodes_complain_of_is_shown_once() {
         let (nodes, now, mut story) = (plan(3).nodes().unwrap(), Instant::now(), Story::default());
-        let mut all = |line: &str| {
-            let of_node =
-                |node: &NodePlan| story.on_line(node, &line.replace('@', &node.name), false, now);
+        let mut all = |severity, text: &str| {
+            let of_node = |node: &NodePlan| {
+                let event = logged(severity, "", &text.replace('@', &node.name));
+                story.on_logged(node, &event, false, now)
+            };
             Vec::from_iter(nodes.iter().flat_map(of_node))
         };
         assert_eq!(
-            all(&log_line("ERROR", "a::b", "no disk: full")),
+            all(Severity::Error, "no disk: full"),
             ["broker 1: error: no disk: full"]
         );
         assert_eq!(
-            all("highwater: @.properties is wrong"),
+            all(Severity::Printed, "highwater: @.properties is wrong"),
             ["broker 1: highwater: broker-1.properties is wrong"]
         );
-    }
-
-    #[test]
-    fn the_nodes_still_log_these_words() {
-        let sources = [
-            include_str!("../../../control-plane/controller/src/background.rs"),
-            include_str!("../../../control-plane/controller/src/quorum/leading.rs"),
-            include_str!("../../../control-plane/controller/src/quorum/reachable.rs"),
-            include_str!("../../../node/broker/src/broker/leadership_log.rs"),
-            include_str!("../../../node/broker/src/broker/session.rs"),
-            include_str!("../../../node/peer/src/controller_registration.rs"),
-            include_str!("../../../node/peer/src/lifecycle/task.rs"),
-            include_str!("../../../../replication/src/runtime/alter_partition.rs"),
-            include_str!("../../../../replication/src/runtime/fetcher/task.rs"),
-        ];
-        for start in OF_OUTAGES {
-            let literal = format!("\"{start}");
-            assert!(
-                sources.iter().any(|source| source.contains(&literal)),
-                "{start}"
-            );
-        }
     }
 }

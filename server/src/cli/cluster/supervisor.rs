@@ -158,9 +158,9 @@ impl<'a> Supervisor<'a> {
             return;
         };
         match event {
-            NodeEvent::Logged { line, .. } => {
-                child.last_line.clone_from(&line);
-                self.output.on_logged(node, &line, self.has_outage());
+            NodeEvent::Logged { event, .. } => {
+                child.last_line.clone_from(&event.line);
+                self.output.on_logged(node, &event, self.has_outage());
             }
             NodeEvent::Ready { line, .. } => {
                 child.phase = Phase::Ready;

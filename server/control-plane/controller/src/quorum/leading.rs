@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use highwater_replication::log_at;
+use highwater_replication::runtime::log_names;
 use openraft::ServerState;
 use openraft::raft::VoteRequest;
 use tokio::time::sleep;
@@ -118,7 +119,7 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
                 hearing.on_step_down(&node);
             }
             let (epoch, (level, reason)) = (term, reason.describe());
-            log_at!(level, epoch, reason, "the active controller steps down");
+            log_at!(level, name: log_names::OUTAGE, epoch, reason, "the active controller steps down");
             if unanswered == 0 {
                 // This node stepped down by choice: restart its election timeout, so that another voter runs first.
                 node.on_contact();

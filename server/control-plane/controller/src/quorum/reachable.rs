@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use highwater_host::clock;
 use highwater_replication::log_at;
+use highwater_replication::runtime::log_names;
 use highwater_replication::runtime::outage::Outage;
 use parking_lot::Mutex;
 
@@ -56,7 +57,7 @@ impl Reachable {
             {
                 tracing::warn!(%controller, %error, "another controller refuses this node's quorum requests");
             } else {
-                log_at!(level, %controller, %error, "another controller does not answer this node's quorum requests");
+                log_at!(level, name: log_names::OUTAGE, %controller, %error, "another controller does not answer this node's quorum requests");
             }
         } else if outage.end() || is_new {
             drop(outages);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use highwater_controller::ControllerHandle;
 use highwater_host::clock::{self, Instant};
 use highwater_replication::cluster::ClusterImage;
+use highwater_replication::runtime::log_names;
 use highwater_storage::{BrokerId, TopicPartition};
 use tokio::time::{sleep, sleep_until};
 
@@ -41,7 +42,7 @@ pub(super) async fn run(controller: ControllerHandle, warn_after: Duration) {
             }
             Some(overdue) => {
                 let examples = overdue.iter().take(EXAMPLES).map(ToString::to_string);
-                tracing::warn!(
+                tracing::warn!(name: log_names::OUTAGE,
                     partitions = overdue.len(),
                     examples = examples.collect::<Vec<_>>().join(","),
                     "partitions have no leader: waiting for a replica that has all committed records"

@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use highwater_controller::{is_refusing, processes_gone};
 use highwater_host::clock;
 use highwater_peer::lifecycle::{BrokerLifecycle, BrokerState};
+use highwater_replication::runtime::log_names;
 use tokio::sync::watch;
 use tokio::time::{sleep_until, timeout};
 
@@ -102,7 +103,7 @@ async fn is_quorum_gone(broker: &Broker) -> bool {
 
 fn log_session(is_expired: bool) {
     if is_expired {
-        tracing::warn!(
+        tracing::warn!(name: log_names::OUTAGE,
             "this broker is fenced, or no heartbeat was answered for a session timeout: it now leads a partition only \
              while all in-sync followers keep fetching from it"
         );
@@ -112,7 +113,7 @@ fn log_session(is_expired: bool) {
 }
 
 fn log_cut_off(partitions: usize) {
-    tracing::warn!(
+    tracing::warn!(name: log_names::OUTAGE,
         partitions,
         "this broker hears neither a controller nor the followers that it needs to commit: for these partitions it \
          serves only committed records, and refuses writes with NOT_LEADER_OR_FOLLOWER"

@@ -1,7 +1,7 @@
 //! Logs the changes of the partitions' leaders and ISRs, as Kafka's `state-change.log` does.
 //!
-//! The story of `highwater cluster` is made of these lines. It finds them by this module's name, and tells by their
-//! `metadata_offset` which of them another node has already logged.
+//! The story of `highwater cluster` is made of these lines. It tells by their `metadata_offset`
+//! which of them another node has already logged.
 
 mod lines;
 
@@ -13,6 +13,7 @@ use highwater_host::clock::{self, Instant};
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::cluster::topic_rules::ReplicationDefaults;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage, ConfigResource, ResourceType};
+use highwater_replication::runtime::log_names;
 use highwater_storage::TopicId;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -60,7 +61,7 @@ pub(super) fn follow(
             };
             let lines = lines::between(&logged, &image, &topics, &defaults);
             for line in &lines {
-                tracing::info!(metadata_offset = image.offset(), "{line}");
+                tracing::info!(name: log_names::STATE_CHANGE, metadata_offset = image.offset(), "{line}");
             }
             logged = image;
             if let Some(until) = pace.after(lines.len(), clock::now()) {

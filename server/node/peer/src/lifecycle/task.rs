@@ -12,6 +12,7 @@ use highwater_replication::cluster::intact::encode_intact;
 use highwater_replication::cluster::log_ends::encode_reports;
 use highwater_replication::cluster::registration::BrokerRegistrationRequest as Registration;
 use highwater_replication::log_at;
+use highwater_replication::runtime::log_names;
 use highwater_replication::runtime::outage::Outage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::BrokerEpoch;
@@ -343,7 +344,7 @@ impl BrokerLifecycle {
 
     fn on_failure(&self, level: tracing::Level, reason: Arc<str>) {
         log_at!(
-            level,
+            level, name: log_names::OUTAGE,
             reason = &*reason,
             "this broker's registration or heartbeat request to the controller failed"
         );

@@ -3,10 +3,10 @@
 //! A key is a digest of everything that the result depends on, including the texts of all references. So no change of
 //! the state can make an entry wrong, and entries leave only to make room.
 
-use std::collections::{BTreeMap, HashMap};
 use std::hash::{BuildHasher as _, Hash, RandomState};
 use std::sync::Arc;
 
+use lru::LruCache;
 use parking_lot::Mutex;
 
 use crate::budget::Effort;
@@ -105,68 +105,41 @@ pub(crate) struct Lru<T> {
 }
 
 struct Entries<T> {
-    last_uses: HashMap<Key, u64>,
-    by_last_use: BTreeMap<u64, Entry<T>>,
-    bytes: usize,
-}
-
-struct Entry<T> {
-    key: Key,
-    value: T,
+    /// Each value with its size.
+    values: LruCache<Key, (T, usize)>,
     bytes: usize,
 }
 
 impl<T: Clone> Lru<T> {
     fn new(capacity: usize) -> Self {
-        let entries = Entries {
-            last_uses: HashMap::new(),
-            by_last_use: BTreeMap::new(),
-            bytes: 0,
-        };
+        let values = LruCache::unbounded();
         Self {
             capacity,
-            entries: entries.into(),
+            entries: Entries { values, bytes: 0 }.into(),
         }
     }
 
     pub(crate) fn get(&self, key: Key) -> Option<T> {
-        let mut entries = self.entries.lock();
-        let entry = entries.remove(key)?;
-        let value = entry.value.clone();
-        entries.push(entry);
-        Some(value)
+        Some(self.entries.lock().values.get(&key)?.0.clone())
     }
 
     pub(crate) fn insert(&self, key: Key, value: T, bytes: usize) {
         let bytes = bytes + ENTRY_BYTES;
-        if let Some(rest) = self.capacity.checked_sub(bytes) {
+        if bytes <= self.capacity {
             let mut entries = self.entries.lock();
-            entries.remove(key);
-            entries.shrink_to(rest);
-            entries.push(Entry { key, value, bytes });
+            let replaced = entries.values.put(key, (value, bytes));
+            entries.bytes = entries.bytes + bytes - replaced.map_or(0, |(_, bytes)| bytes);
+            entries.shrink_to(self.capacity);
         }
     }
 }
 
 impl<T> Entries<T> {
-    fn push(&mut self, entry: Entry<T>) {
-        let now = self.by_last_use.keys().next_back().map_or(0, |it| it + 1);
-        self.bytes += entry.bytes;
-        self.last_uses.insert(entry.key, now);
-        self.by_last_use.insert(now, entry);
-    }
-
-    fn remove(&mut self, key: Key) -> Option<Entry<T>> {
-        let entry = self.by_last_use.remove(&self.last_uses.remove(&key)?)?;
-        self.bytes -= entry.bytes;
-        Some(entry)
-    }
-
     fn shrink_to(&mut self, bytes: usize) {
         while self.bytes > bytes
-            && let Some(oldest) = self.by_last_use.values().next()
+            && let Some((_, (_, freed))) = self.values.pop_lru()
         {
-            self.remove(oldest.key);
+            self.bytes -= freed;
         }
     }
 }

@@ -4,7 +4,9 @@
 //! prefixed with an apostrophe. So is a name with control characters, which are also escaped.
 
 use std::collections::BTreeMap;
+use std::io;
 
+use csv::{ReaderBuilder, StringRecord, WriterBuilder};
 use highwater_cluster_client::admin::TopicPartition;
 use highwater_config::text::{is_invisible, numbered_lines};
 use highwater_diagnosis::text::is_unprintable;
@@ -13,18 +15,26 @@ use crate::printable::cell;
 
 pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 
-pub(super) fn write(plans: &BTreeMap<String, Offsets>, is_single_group: bool) -> String {
-    let mut text = String::new();
+pub(super) fn write(
+    plans: &BTreeMap<String, Offsets>,
+    is_single_group: bool,
+) -> io::Result<String> {
+    // Spreadsheets in many countries also split at semicolons. A field with the comment character is quoted.
+    let mut writer = WriterBuilder::new()
+        .comment(Some(b';'))
+        .from_writer(Vec::new());
     for (group, offsets) in plans {
         for (partition, offset) in offsets {
             if !is_single_group {
-                text.push_str(&format!("{},", quoted(&guarded(group))));
+                writer.write_field(guarded(group))?;
             }
-            let (topic, index) = (quoted(&guarded(&partition.topic)), partition.partition);
-            text.push_str(&format!("{topic},{index},{offset}\n"));
+            let numbers = [partition.partition.to_string(), offset.to_string()];
+            writer.write_field(guarded(&partition.topic))?;
+            writer.write_record(numbers)?;
         }
     }
-    text
+    writer.flush()?;
+    Ok(String::from_utf8_lossy(writer.get_ref()).into_owned())
 }
 
 /// Escapes a name so that a spreadsheet treats it as text. A name that begins with an apostrophe gets a second one, so
@@ -50,60 +60,39 @@ pub(super) fn unguarded(field: &str) -> Option<String> {
     (guarded(&name) == field).then_some(name)
 }
 
-/// Quotes a field if it would otherwise be misread. Spreadsheets in many countries also split at semicolons.
-fn quoted(field: &str) -> String {
-    if field.contains([',', ';', '"']) {
-        format!("\"{}\"", field.replace('"', "\"\""))
-    } else {
-        field.to_owned()
-    }
+pub(super) struct Row<'a> {
+    /// The number of its first line. A quoted field may span several.
+    pub(super) line: usize,
+    pub(super) text: &'a str,
+    /// Without the empty ones at its end.
+    pub(super) fields: Vec<String>,
 }
 
-/// The rows with the numbers of their first lines. A quoted field may span several lines.
-pub(super) fn rows(text: &str) -> Result<Vec<(usize, String)>, (usize, String)> {
-    let has_odd_quotes = |line: &str| line.matches('"').count() % 2 == 1;
-    let mut rows = Vec::new();
-    let mut lines = numbered_lines(text);
-    while let Some((number, line)) = lines.next() {
-        let mut row = line.trim_start_matches('\u{feff}').to_owned();
-        let mut is_open = has_odd_quotes(line);
-        while is_open {
-            let (_, next) = lines
-                .next()
-                .ok_or_else(|| (number, "a quote is not closed".to_owned()))?;
-            row.extend(["\n", next]);
-            is_open = !has_odd_quotes(next);
-        }
-        rows.push((number, row));
-    }
-    Ok(rows)
+/// `text` with the line ends that [`rows`] counts, and without the byte-order marks of files that were joined.
+pub(super) fn normalised(text: &str) -> String {
+    let lines = numbered_lines(text).map(|(_, line)| line.trim_start_matches('\u{feff}'));
+    Vec::from_iter(lines).join("\n")
 }
 
-/// The fields of a row, without the empty ones at its end.
-pub(super) fn fields(line: &str, separator: char) -> Vec<String> {
-    let mut fields = vec![String::new()];
-    let mut is_quoted = false;
-    let mut characters = line.chars().peekable();
-    while let Some(character) = characters.next() {
-        match character {
-            '"' if is_quoted && characters.peek() == Some(&'"') => {
-                characters.next();
-                push(&mut fields, '"');
-            }
-            '"' => is_quoted = !is_quoted,
-            _ if character == separator && !is_quoted => fields.push(String::new()),
-            other => push(&mut fields, other),
-        }
-    }
-    while fields
-        .pop_if(|field| field.chars().all(is_invisible))
-        .is_some()
-    {}
-    fields
-}
-
-fn push(fields: &mut [String], character: char) {
-    if let Some(field) = fields.last_mut() {
-        field.push(character);
-    }
+pub(super) fn rows(text: &str, separator: u8) -> impl Iterator<Item = Row<'_>> {
+    let mut reader = ReaderBuilder::new()
+        .has_headers(false)
+        .flexible(true)
+        .delimiter(separator)
+        .from_reader(text.as_bytes());
+    std::iter::from_fn(move || {
+        let (start, mut record) = (reader.position().clone(), StringRecord::new());
+        // Rows of any length, split at ASCII characters of a text in memory, cause no error.
+        reader.read_record(&mut record).ok()?.then_some(())?;
+        let read = &text[start.byte() as usize..reader.position().byte() as usize];
+        let empty_lines = read.len() - read.trim_start_matches('\n').len();
+        let mut fields = Vec::from_iter(record.iter().map(str::to_owned));
+        let last = fields.iter().rposition(|it| !it.chars().all(is_invisible));
+        fields.truncate(last.map_or(0, |last| last + 1));
+        Some(Row {
+            line: start.line() as usize + empty_lines,
+            text: read.trim_matches('\n'),
+            fields,
+        })
+    })
 }

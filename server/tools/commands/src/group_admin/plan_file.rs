@@ -7,7 +7,7 @@ use std::str::FromStr;
 use highwater_cluster_client::admin::TopicPartition;
 use highwater_config::text::{TextError, is_invisible, read_text};
 
-use super::csv::{Offsets, fields, rows, unguarded};
+use super::csv::{Offsets, Row, normalised, rows, unguarded};
 use crate::error::warn;
 
 const SEPARATORS: [char; 3] = [',', ';', '\t'];
@@ -66,13 +66,21 @@ pub(super) fn read(file: &Path, named: &[String]) -> Result<Plan, TextError> {
 }
 
 fn parse(text: &str, single: Option<&str>) -> Result<Plan, Remark> {
-    let mut rows = rows(text)?;
-    let separator = take_separator_line(&mut rows).unwrap_or_else(|| detect_separator(&rows));
+    let text = &normalised(text);
+    let declared = declared_separator(text);
+    let separator = declared.unwrap_or_else(|| detect_separator(text));
     let mut plan = Plan::default();
     let mut order: Option<Vec<usize>> = None;
-    for (line, row) in &rows {
-        let wrong = |reason| (*line, format!("{reason}: {row}"));
-        let mut fields = fields(row, separator);
+    for Row {
+        line,
+        text: row,
+        mut fields,
+    } in rows(text, separator).skip(declared.iter().count())
+    {
+        let wrong = |reason| (line, format!("{reason}: {row}"));
+        if row.matches('"').count() % 2 == 1 {
+            return Err((line, "a quote is not closed".to_owned()));
+        }
         if fields.is_empty() {
             continue;
         }
@@ -97,7 +105,7 @@ fn parse(text: &str, single: Option<&str>) -> Result<Plan, Remark> {
         let (group, partition, offset) = entry(&fields, single, order.is_some()).map_err(wrong)?;
         plan.topic_lines
             .entry(partition.topic.clone())
-            .or_insert(*line);
+            .or_insert(line);
         let earlier = plan
             .groups
             .entry(group.to_owned())
@@ -117,35 +125,33 @@ fn parse(text: &str, single: Option<&str>) -> Result<Plan, Remark> {
     }
 }
 
-/// Removes a leading line such as Excel's `sep=;`, and returns the separator that it declares.
-fn take_separator_line(rows: &mut Vec<(usize, String)>) -> Option<char> {
-    let first = rows.first()?.1.replace('"', "").to_ascii_lowercase();
+/// The separator in a first line such as Excel's `sep=;`.
+fn declared_separator(text: &str) -> Option<u8> {
+    let first = text.lines().next()?.replace('"', "").to_ascii_lowercase();
     let mut rest = first.strip_prefix("sep=")?.chars();
-    let separator = rest.next()?;
-    if !rest.all(|other| other == separator || is_invisible(other)) {
-        return None;
-    }
-    rows.remove(0);
-    Some(separator)
+    let separator = rest.next().filter(char::is_ascii)?;
+    rest.all(|other| other == separator || is_invisible(other))
+        .then_some(separator as u8)
 }
 
 /// The separator with which the first valid row parses. If no row is valid, a separator that gives enough fields for a
 /// useful error message.
-fn detect_separator(rows: &[(usize, String)]) -> char {
+fn detect_separator(text: &str) -> u8 {
     let first = |fits: fn(&[String]) -> bool| {
-        rows.iter().find_map(|(_, row)| {
-            SEPARATORS
-                .into_iter()
-                .find(|separator| fits(&fields(row, *separator)))
-        })
+        let found = SEPARATORS.into_iter().filter_map(|separator| {
+            let row = rows(text, separator as u8).find(|row| fits(&row.fields))?;
+            Some((row.line, separator as u8))
+        });
+        Some(found.min_by_key(|(line, _)| *line)?.1)
     };
     first(|fields| entry(fields, Some(""), true).is_ok())
         .or_else(|| first(|fields| fields.len() >= 3))
-        .unwrap_or(',')
+        .unwrap_or(b',')
 }
 
+/// After a blank, quotes are part of a field.
 fn trimmed(field: &str) -> &str {
-    field.trim_matches(is_invisible)
+    field.trim_matches(|it| is_invisible(it) || it == '"')
 }
 
 /// The column that a heading such as `NEW-OFFSET` stands for.
@@ -237,8 +243,11 @@ fn integer<N: FromStr>(column: &str, field: &str) -> Result<N, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::csv::write;
     use super::*;
+
+    fn write(plans: &BTreeMap<String, Offsets>, is_single_group: bool) -> String {
+        super::super::csv::write(plans, is_single_group).unwrap()
+    }
 
     fn plan_of(group: &str) -> BTreeMap<String, Offsets> {
         let offsets =

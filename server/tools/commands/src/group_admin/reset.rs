@@ -137,7 +137,7 @@ impl<'a> Reset<'a> {
         out: &mut dyn Write,
     ) -> Result<()> {
         if self.options.export {
-            writeln!(out, "{}", csv::write(plans, self.options.group.len() == 1))?
+            writeln!(out, "{}", csv::write(plans, self.options.group.len() == 1)?)?
         } else {
             write!(
                 out,

@@ -1,7 +1,5 @@
 //! What `--container` adds to a start, for set-ups that were written for other images of Kafka.
 
-use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
@@ -118,32 +116,9 @@ pub(super) fn started_lines(config: &BrokerConfig) -> String {
     }
 }
 
-/// A properties file with these entries.
-pub(super) fn properties(entries: &BTreeMap<String, String>) -> String {
-    let mut text = String::new();
-    for (key, value) in entries {
-        let _ = writeln!(text, "{}={}", escape(key, "\\#!=:"), escape(value, "\\"));
-    }
-    text
-}
-
-fn escape(text: &str, special: &str) -> String {
-    let mut escaped = String::new();
-    for character in text.chars() {
-        if character == ' ' || special.contains(character) {
-            escaped.extend(['\\', character]);
-        } else if character.is_control() {
-            let _ = write!(escaped, "\\u{:04x}", u32::from(character));
-        } else {
-            escaped.push(character);
-        }
-    }
-    escaped
-}
-
 #[cfg(test)]
 mod tests {
-    use highwater_config::{StaticConfig, parse_properties};
+    use highwater_config::StaticConfig;
 
     use super::*;
 
@@ -166,17 +141,5 @@ mod tests {
         assert_eq!(id("1@h:1", "mine").as_deref(), Some("mine"));
         std::fs::write(dir.path().join("meta.properties"), "").expect("written");
         assert_eq!(id("1@h:1", "mine"), None);
-    }
-
-    #[test]
-    fn printed_settings_are_read_back_unchanged() {
-        let entries = [
-            ("#a b=c", " ü\\\nd # e"),
-            ("empty", ""),
-            ("listeners", "A://:1"),
-        ];
-        let entries = entries.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let text = properties(&entries.clone().into());
-        assert_eq!(parse_properties(text.as_bytes()), Ok(entries.to_vec()));
     }
 }

@@ -197,9 +197,11 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::LinkTools(arguments) => link_tools::link_tools(&arguments),
         Command::Playground(arguments) => playground::playground(&arguments),
         Command::ConfigDocs => Ok(print(&config::markdown())),
-        Command::PrintSettings(settings) => settings
-            .load(std::env::vars_os())
-            .map(|config| print(&container::properties(config.static_config().entries()))),
+        Command::PrintSettings(settings) => settings.load(std::env::vars_os()).map(|config| {
+            print(&secure::properties(&Vec::from_iter(
+                config.static_config().entries().clone(),
+            )))
+        }),
         Command::Completions { shell } => Ok(print(&completions::script(shell))),
         Command::Tool(tool) => Ok(tool.run()),
         Command::NodeScript(script) => {

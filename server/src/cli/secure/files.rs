@@ -1,6 +1,5 @@
 //! Writes the files that the flags make.
 
-use std::fmt::Write as _;
 use std::fs::Permissions;
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -54,16 +53,37 @@ pub(in crate::cli) fn read(path: &Path) -> anyhow::Result<Option<String>> {
 
 /// Lines of a properties file, in ASCII: Java reads one as Latin-1.
 pub(in crate::cli) fn properties(entries: &[(impl AsRef<str>, String)]) -> String {
-    let mut text = String::new();
-    for (key, value) in entries {
-        text.extend([key.as_ref(), "="]);
-        for unit in value.replace('\\', "\\\\").encode_utf16() {
-            let _ = match u8::try_from(unit) {
-                Ok(byte @ b' '..=b'~') => write!(text, "{}", char::from(byte)),
-                _ => write!(text, "\\u{unit:04x}"),
-            };
-        }
-        text.push('\n');
+    let line = |(key, value): &(_, String)| {
+        let key = escaped(AsRef::as_ref(key), b" #!=:");
+        let blank = if value.starts_with(' ') { "\\" } else { "" };
+        format!("{key}={blank}{}\n", escaped(value, b""))
+    };
+    entries.iter().map(line).collect()
+}
+
+fn escaped(text: &str, special: &[u8]) -> String {
+    let escaped = text.encode_utf16().map(|unit| match u8::try_from(unit) {
+        Ok(byte) if byte == b'\\' || special.contains(&byte) => format!("\\{}", char::from(byte)),
+        Ok(byte @ b' '..=b'~') => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    });
+    escaped.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn written_properties_are_read_back_unchanged() {
+        let entries = [
+            ("#a b=c", " ü\\\nd # e"),
+            ("empty", ""),
+            ("listeners", "A://:1"),
+        ];
+        let entries = entries.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let text = super::properties(&entries);
+        assert_eq!(
+            highwater_config::parse_properties(text.as_bytes()),
+            Ok(entries.to_vec())
+        );
     }
-    text
 }

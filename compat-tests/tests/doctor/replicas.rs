@@ -76,7 +76,9 @@ fn the_view_has_each_replica_with_its_reason() {
     assert_eq!(misspelt.status, 1, "{misspelt:?}");
 
     site.call("pause_broker", LEADER);
-    let text = site.run("replicas orders -b HOST:PORT");
+    let run = own_tools::run("replicas", &["orders", "-b", &site.bootstrap], b"").unwrap();
+    let text = run.out;
+    assert_eq!(run.status == 1, text.contains("Could not ask"), "{text}");
     assert!(
         text.contains("its broker does not answer") || text.matches("is down").count() == 2,
         "{text}"

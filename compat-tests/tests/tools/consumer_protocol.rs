@@ -165,13 +165,21 @@ fn groups_of_both_kinds_are_shown_and_changed_alike() {
         assert!(state.contains(" range "), "{state}");
         describe("--verbose").same();
         let reset = "--reset-offsets --group cp-new --all-topics --to-earliest --execute";
-        assert!(groups(reset).same().contains("is inactive"));
+        assert!(
+            groups(reset)
+                .only_ours_fails()
+                .same()
+                .contains("is inactive")
+        );
         assert!(
             groups("--delete --group cp-new")
+                .only_ours_fails()
                 .same()
                 .contains("GroupNotEmptyException")
         );
-        groups("--delete-offsets --group cp-new --topic cp-new").same();
+        groups("--delete-offsets --group cp-new --topic cp-new")
+            .only_ours_fails()
+            .same();
 
         classic.leave();
         new.leave();

@@ -79,6 +79,14 @@ fn reset(cluster: &Cluster, args: &[&str]) -> Vec<String> {
     both(cluster, "consumer-groups", &args).same_lines()
 }
 
+/// As [`reset`], for one that is refused.
+fn refused_reset(cluster: &Cluster, args: &[&str]) -> Vec<String> {
+    let args = [&["--reset-offsets"], args].concat();
+    both(cluster, "consumer-groups", &args)
+        .only_ours_fails()
+        .same_lines()
+}
+
 #[test]
 fn groups_are_listed_and_described_alike() {
     for_each_shared_cluster(|cluster| {
@@ -114,7 +122,7 @@ fn groups_are_listed_and_described_alike() {
         assert!(stable.contains("console-consumer-"), "{stable}");
         groups(&["--describe", "--group", "cg-desc", "--members", "--verbose"]).same();
         groups(&["--describe", "--group", "cg-desc", "--state", "--verbose"]).same();
-        let refused = reset(
+        let refused = refused_reset(
             cluster,
             &[
                 "--group",
@@ -128,7 +136,9 @@ fn groups_are_listed_and_described_alike() {
             refused.iter().any(|line| line.contains("is inactive")),
             "{refused:?}"
         );
-        groups(&["--delete", "--group", "cg-desc"]).same();
+        groups(&["--delete", "--group", "cg-desc"])
+            .only_ours_fails()
+            .same();
         groups(&[
             "--delete-offsets",
             "--group",
@@ -136,6 +146,7 @@ fn groups_are_listed_and_described_alike() {
             "--topic",
             "cg-desc",
         ])
+        .only_ours_fails()
         .same();
         drop(member);
     });
@@ -168,14 +179,15 @@ fn offsets_are_reset_alike() {
         let printed = plan(&["--from-file", path(&file)]);
         assert_eq!(printed.len(), 4, "{printed:?}");
         let other = file_of("g,cg-reset,0,1\n");
-        plan(&["--from-file", path(&other)]);
+        let refused = |args: &[&str]| refused_reset(cluster, &[group, args].concat());
+        refused(&["--from-file", path(&other)]);
         for wrong in [
             &["--topic", "cg-reset:7", "--to-latest"][..],
             &["--topic", "nothing", "--to-latest"],
             &["--topic", "cg-reset", "--to-datetime", "noon"],
             &["--topic", "cg-reset", "--by-duration", "soon"],
         ] {
-            let printed = plan(wrong);
+            let printed = refused(wrong);
             assert!(
                 printed.iter().any(|line| line.starts_with("Error: ")),
                 "{printed:?}"
@@ -214,6 +226,7 @@ fn offsets_are_reset_alike() {
             "--topic",
             "nothing",
         ])
+        .only_ours_fails()
         .same();
         groups(&["--delete", "--group", "cg-re-@"]).same();
         groups(&["--delete", "--group", "cg-re-@"]).same();

@@ -44,6 +44,11 @@ fn options() -> ClusterOptions {
 /// Runs Highwater's tool, which must end well without the leader that it has all the patience for.
 #[track_caller]
 fn ours_without_waiting(bootstrap: &str, tool: &str, args: &[&str]) -> String {
+    ours_ending_with(0, bootstrap, tool, args)
+}
+
+#[track_caller]
+fn ours_ending_with(status: i32, bootstrap: &str, tool: &str, args: &[&str]) -> String {
     let property = format!("default.api.timeout.ms={PATIENCE_MS}");
     let patience = match tool {
         "consumer-groups" => ["--timeout", PATIENCE_MS],
@@ -51,7 +56,7 @@ fn ours_without_waiting(bootstrap: &str, tool: &str, args: &[&str]) -> String {
     };
     let args = [&["--bootstrap-server", bootstrap], &patience[..], args].concat();
     let run = own_tools::run(tool, &args, b"").unwrap_or_else(|error| panic!("{error:#}"));
-    assert_eq!(run.status, 0, "{tool} {args:?}: {run:#?}");
+    assert_eq!(run.status, status, "{tool} {args:?}: {run:#?}");
     run.out
 }
 
@@ -150,9 +155,13 @@ fn offsets_of_a_group_without_the_leader_of_a_partition() {
         assert_ne!(lost[1], "-", "{described}");
         both(&["--describe", "--group", "g", "--verbose"]);
 
+        let reset = ["--reset-offsets", "--group", "g"];
         let of_group = |args: &[&str]| {
-            let reset = ["--reset-offsets", "--group", "g"];
-            both(&[&reset[..], args].concat())
+            let args = [&reset[..], args].concat();
+            ours_ending_with(1, &bootstrap, tool, &args);
+            both_via(&bootstrap, cluster, tool, &args)
+                .only_ours_fails()
+                .same()
         };
         let refused = "\nError: Executing consumer group command failed due to The partitions \"parts-2\" have no leader\n";
         let some = ["--topic", "parts:1,2", "--to-earliest", "--execute"];
@@ -172,7 +181,13 @@ fn offsets_of_a_group_without_the_leader_of_a_partition() {
             both_wrong.contains("\"parts-3\" do not exist"),
             "{both_wrong}"
         );
-        let led = of_group(&["--topic", "parts:0", "--to-earliest", "--dry-run"]);
+        let led = both(
+            &[
+                &reset[..],
+                &["--topic", "parts:0", "--to-earliest", "--dry-run"],
+            ]
+            .concat(),
+        );
         assert_eq!(led.lines().count(), 3, "{led}");
     });
 }

@@ -85,7 +85,9 @@ fn records_are_deleted_up_to_an_offset() {
         ]))
         .same_lines();
         assert_eq!(printed.len(), 4, "{printed:?}");
-        delete(&file(&[entry("dr-viaours", 0, 9999)])).same();
+        delete(&file(&[entry("dr-viaours", 0, 9999)]))
+            .only_ours_fails()
+            .same();
         delete(&file(&[])).same();
         delete(&file(&[
             entry("dr-viaours", 0, 1),

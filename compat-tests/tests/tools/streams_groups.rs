@@ -233,16 +233,22 @@ fn groups_are_shown_alike_by_all_tools() {
         for args in [
             "--describe --group app",
             "--describe --group stopped-application --state",
-            "--delete --group app",
-            "--reset-offsets --group plain --topic none:0 --to-latest --dry-run",
-            "--delete-offsets --group app --topic in",
             "--reset-offsets --group stopped-application --all-topics --to-latest --dry-run",
         ] {
             consumers(args).same_lines();
         }
+        for args in [
+            "--delete --group app",
+            "--reset-offsets --group plain --topic none:0 --to-latest --dry-run",
+            "--delete-offsets --group app --topic in",
+        ] {
+            consumers(args).only_ours_fails().same_lines();
+        }
         call(cluster, "share-groups", "--describe --group app").same();
 
-        groups("--delete --group app --group none").same();
+        groups("--delete --group app --group none")
+            .only_ours_fails()
+            .same();
         ours(
             cluster,
             TOOL,
@@ -296,11 +302,15 @@ fn offsets_and_groups_are_changed_alike() {
             "--all-input-topics --to-datetime 2999-01-01T00:00:00.000 --dry-run",
             "--input-topic in --input-topic @-counts-repartition:0 --to-current --dry-run",
             "--input-topic in:1 --to-offset 2 --dry-run",
-            "--input-topic other --to-latest --execute",
-            "--group busy --all-input-topics --to-latest --dry-run --export",
             &format!("--from-file {} --dry-run", path(&plan)),
         ] {
             reset(args).same_lines();
+        }
+        for args in [
+            "--input-topic other --to-latest --execute",
+            "--group busy --all-input-topics --to-latest --dry-run --export",
+        ] {
+            reset(args).only_ours_fails().same_lines();
         }
         for args in [
             "--group @ --input-topic in:7 --to-latest",
@@ -316,10 +326,14 @@ fn offsets_and_groups_are_changed_alike() {
         reset("--all-input-topics --dry-run")
             .refused_with("requires one of the following scenarios");
         groups("--reset-offsets --all-groups --all-input-topics --to-latest --dry-run")
+            .only_ours_fails()
             .same_lines();
-        groups("--reset-offsets --group plain --input-topic in --to-latest --dry-run").same_lines();
-        let said =
-            groups("--reset-offsets --group busy --all-input-topics --to-latest --execute").same();
+        groups("--reset-offsets --group plain --input-topic in --to-latest --dry-run")
+            .only_ours_fails()
+            .same_lines();
+        let said = groups("--reset-offsets --group busy --all-input-topics --to-latest --execute")
+            .only_ours_fails()
+            .same();
         assert!(said.contains("the current state is Stable"), "{said}");
         assert_eq!(
             committed(cluster, "viaours"),
@@ -333,7 +347,12 @@ fn offsets_and_groups_are_changed_alike() {
             committed(cluster, "viaours"),
             "in,0,0 in,1,1 viaours-counts-repartition,0,0"
         );
-        assert!(reset(one).same().contains("the topics do not exist"));
+        assert!(
+            reset(one)
+                .only_ours_fails()
+                .same()
+                .contains("the topics do not exist")
+        );
         let all = "--all-input-topics --to-earliest --execute --delete-all-internal-topics";
         groups(&format!("--reset-offsets --group @2 {all}")).same_lines();
         let left = "busy-counts-changelog busy-counts-repartition other";
@@ -345,12 +364,15 @@ fn offsets_and_groups_are_changed_alike() {
         let delete_offsets = |args: &str| groups(&format!("--delete-offsets {args}"));
         assert!(
             delete_offsets("--group busy --all-input-topics")
+                .only_ours_fails()
                 .same()
                 .contains("actively subscribed")
         );
         delete_offsets("--group none --input-topic in").same();
         delete_offsets("--group none --all-input-topics").failed();
-        delete_offsets("--group @ --input-topic in:1 --input-topic none").same();
+        delete_offsets("--group @ --input-topic in:1 --input-topic none")
+            .only_ours_fails()
+            .same();
         assert_eq!(
             committed(cluster, "viaours"),
             "in,0,0 viaours-counts-repartition,0,0"
@@ -363,6 +385,7 @@ fn offsets_and_groups_are_changed_alike() {
 
         let said =
             groups("--delete --group @ --group busy --group plain --delete-all-internal-topics")
+                .only_ours_fails()
                 .same();
         assert!(
             said.contains("Failed to delete internal topic: @-counts-changelog"),
@@ -460,14 +483,17 @@ fn no_topic_is_deleted_that_is_not_of_an_application_that_was_reset() {
         assert_eq!(committed(cluster, "shop"), "in,0,0 in,1,0");
         assert_topics(cluster, &all);
 
-        let said = ours(
-            cluster,
-            TOOL,
-            &words("--delete --all-groups --delete-all-internal-topics"),
+        let args = format!(
+            "--bootstrap-server {} --delete --all-groups --delete-all-internal-topics",
+            cluster.bootstrap()
         );
+        let run = own_tools::run(TOOL, &words(&args), b"").unwrap();
         assert!(
-            said.contains("'foreign-changelog' is not inferred as internal"),
-            "{said}"
+            run.status == 1
+                && run
+                    .out
+                    .contains("'foreign-changelog' is not inferred as internal"),
+            "{run:?}"
         );
         assert_topics(cluster, foreign);
     });

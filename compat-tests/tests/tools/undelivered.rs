@@ -120,7 +120,7 @@ fn what_finds_no_leader_is_given_up_alike() {
         let perf_test = |properties: &[&str]| {
             let args = [&args[..], properties].concat();
             let both = both_recorded_via(&golden, &bootstrap, "producer-perf-test", &args);
-            assert_eq!(both.same_failures(failures).len(), 3);
+            assert_eq!(both.only_ours_fails().same_failures(failures).len(), 3);
         };
         std::thread::scope(|scope| {
             scope.spawn(|| give_up("lost"));

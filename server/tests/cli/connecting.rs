@@ -1,6 +1,8 @@
 //! Every command names its cluster in the same way, and Kafka's scripts keep their own.
 
 use std::collections::BTreeSet;
+use std::io::Write as _;
+use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Output};
 
@@ -72,6 +74,7 @@ const TOOLS: &[(&str, &str, &str)] = &[
 struct Site {
     _broker: Broker,
     _registry_port: HeldPort,
+    registry: SocketAddr,
     server: String,
     dir: TempDir,
 }
@@ -92,8 +95,13 @@ impl Site {
             server: broker.running.address("://"),
             _broker: broker,
             _registry_port: port,
+            registry,
             dir,
         }
+    }
+
+    fn write(&self, file: &str, text: &str) {
+        std::fs::write(self.dir.path().join(file), text).unwrap();
     }
 
     /// `@` stands for the broker's address, which is also in the variable.
@@ -154,7 +162,7 @@ fn every_short_command_takes_b() {
 }
 
 #[test]
-fn every_tool_takes_b_and_then_ignores_the_variables() {
+fn every_tool_takes_b_and_then_ignores_the_variables_of_another_cluster() {
     let site = Site::start();
     for (name, arguments, words) in TOOLS {
         let mut command = site.command(&format!("{name} {arguments} -b @"));
@@ -164,8 +172,6 @@ fn every_tool_takes_b_and_then_ignores_the_variables() {
     for line in [
         "topics --bootstrap-server @ --list",
         "features -b @ describe",
-        "producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 \
-         --command-property bootstrap.servers=@",
     ] {
         let mut command = site.command(line);
         command.env(SERVER_VARIABLE, "no address");
@@ -173,6 +179,7 @@ fn every_tool_takes_b_and_then_ignores_the_variables() {
     }
     // The broker's port answers, but is no controller's.
     let mut command = site.command("features --bootstrap-controller @ describe");
+    command.env_remove(SERVER_VARIABLE);
     assert_refused(command.env(CONFIG_VARIABLE, "absent"), "ndpoint");
     let both = "features --bootstrap-controller @ describe -b @";
     assert_refused(&mut site.command(both), "can't be used with");
@@ -215,17 +222,125 @@ fn kafkas_scripts_take_neither_b_nor_the_variables() {
     assert_refused(&mut features, "You must specify either");
 }
 
+/// The short commands and the tools, each with a part of what it prints.
+fn every_line() -> impl Iterator<Item = (String, &'static str)> {
+    let short = SHORT.iter().map(|&(name, arguments)| (name, arguments, ""));
+    let all = short.chain(TOOLS.iter().copied());
+    all.map(|(name, arguments, words)| {
+        let arguments = arguments.replace("-F /dev/null", "");
+        (format!("{name} {arguments}"), words)
+    })
+}
+
 #[test]
-fn the_default_address_is_refused_for_properties_that_may_be_meant_for_others() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("client.properties");
-    std::fs::write(
-        &file,
-        "bootstrap.controllers=127.0.0.1:1\nbootstrap.servers=127.0.0.1:9092\n",
-    )
-    .unwrap();
-    let mut command = highwater(&["metadata-quorum", "describe", "--status", "-F"]);
-    assert_refused(command.arg(file), "name other servers than the default");
-    let mut command = highwater(&["topics", "--list", "-F", "/dev/stdin"]);
-    assert_refused(command.stdin(std::process::Stdio::piped()), "in a pipe");
+fn every_command_follows_piped_properties_unless_the_variable_contradicts_them() {
+    let site = Site::start();
+    let (_held, other) = reserve_port();
+    let piped = |line: &str| {
+        let (reader, mut writer) = std::io::pipe().unwrap();
+        writeln!(writer, "bootstrap.servers={}", site.server).unwrap();
+        let mut command = site.command(&format!("{line} -F /dev/stdin"));
+        command.stdin(reader);
+        command
+    };
+    let both = format!(
+        "name {}, but {SERVER_VARIABLE} names {other}. Choose the cluster with -b",
+        site.server
+    );
+    for (line, words) in every_line() {
+        assert_refused(piped(&line).env(SERVER_VARIABLE, other.to_string()), &both);
+        assert_prints(piped(&line).env_remove(SERVER_VARIABLE), words);
+    }
+    assert_prints(&mut piped("topics list"), "t\n");
+    let mut command = piped("topics list -b @");
+    assert_prints(command.env(SERVER_VARIABLE, other.to_string()), "t\n");
+}
+
+#[test]
+fn servers_count_under_each_of_their_names() {
+    let site = Site::start();
+    let (_held, other) = reserve_port();
+    site.write("own", &format!("metadata.broker.list={}", site.server));
+    site.write("other", &format!("bootstrap.servers={other}"));
+    site.write(
+        "provided",
+        "config.providers=env\n\
+         config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n\
+         bootstrap.servers=${env:SERVERS}",
+    );
+    for line in [
+        "topics list -F provided",
+        "topics list -F other -X metadata.broker.list=@",
+        "produce t -f name.avsc --producer.config own",
+        "produce t -f name.avsc --producer-property bootstrap.servers=@",
+        "consume t -e --consumer.config own",
+        "consume t -e --consumer-property bootstrap.servers=@",
+        "console-producer --topic t --producer-property bootstrap.servers=@",
+        "producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 \
+         --producer-props bootstrap.servers=@",
+    ] {
+        let mut command = site.command(line);
+        command.env("SERVERS", &site.server);
+        assert_refused(command.env(SERVER_VARIABLE, other.to_string()), "with -b");
+        assert_prints(command.env_remove(SERVER_VARIABLE), "");
+    }
+    // The broker's port answers, but is no controller's.
+    site.write(
+        "controllers",
+        &format!("bootstrap.controllers={}", site.server),
+    );
+    for (line, words) in [
+        ("features describe", "ndpoint"),
+        ("topics --list", "needs brokers"),
+        ("topics list", "needs brokers"),
+    ] {
+        let mut command = site.command(&format!("{line} -F controllers"));
+        assert_refused(command.env_remove(SERVER_VARIABLE), words);
+    }
+}
+
+#[test]
+fn no_command_uses_the_variables_file_for_other_servers() {
+    let site = Site::start();
+    let (_held, other) = reserve_port();
+    // A command that uses this fails.
+    let unusable = "security.protocol=unusable";
+    site.write("nameless", unusable);
+    site.write("other", &format!("{unusable}\nbootstrap.servers={other}"));
+    let of_other = |line: &str| {
+        let mut command = site.command(line);
+        command
+            .env_remove(SERVER_VARIABLE)
+            .env(CONFIG_VARIABLE, "other");
+        command
+    };
+    for (line, words) in every_line().filter(|(line, _)| !line.starts_with("delegation")) {
+        assert_prints(&mut of_other(&format!("{line} -b @")), words);
+    }
+    let output = of_other("topics list t -X bootstrap.servers=@").run_to_end();
+    assert_eq!(said(&output), "t\n");
+    for line in [
+        "topics describe absent -b @",
+        "topics --describe --topic absent -b @",
+    ] {
+        assert_refused(&mut of_other(line), "HIGHWATER_COMMAND_CONFIG was ignored");
+        let mut command = site.command(line);
+        assert_refused(command.env(CONFIG_VARIABLE, "nameless"), "unusable");
+        command.env(SERVER_VARIABLE, other.to_string());
+        assert_refused(&mut command, "add -F nameless");
+    }
+    let mut command = site.command("topics list -b @");
+    command
+        .env_remove(SERVER_VARIABLE)
+        .env(CONFIG_VARIABLE, "nameless");
+    assert_refused(&mut command, "unusable");
+
+    site.write(
+        "registry",
+        &format!("{unusable}\nschema.registry.url=http://{other}"),
+    );
+    let mut command = site.command(&format!("schemas list -r http://{}", site.registry));
+    assert_prints(command.env(CONFIG_VARIABLE, "registry"), "");
+    let mut command = site.command(&format!("schemas list -r http://{other}"));
+    assert_refused(command.env(CONFIG_VARIABLE, "registry"), "unusable");
 }

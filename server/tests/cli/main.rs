@@ -10,6 +10,7 @@ mod console;
 mod consumer_groups;
 mod directories;
 mod embedded;
+mod exit_codes;
 mod first_words;
 mod folder_modes;
 mod from_kafka;

@@ -78,6 +78,45 @@ fn a_name_means_only_that_topic_and_each_change_is_named() {
 }
 
 #[test]
+fn only_its_exact_name_changes_an_internal_topic() {
+    let broker = Broker::start("--topic t --topic _schemas --topic _schemas2 --topic orders");
+    broker.run("groups reset g --create -t t --to-latest");
+    assert_eq!(
+        broker.run("topics alter .*s --partitions 99"),
+        "Topic orders now has 99 partitions instead of 1.\n"
+    );
+    broker.assert_fails(
+        "topics --alter --topic .schemas --partitions 2",
+        "does not exist",
+    );
+    broker.assert_fails(
+        "topics delete __.*",
+        "Skipped the internal topic __consumer_offsets",
+    );
+    broker.run("topics --delete --topic .*s");
+    broker.run("topics delete .*");
+    assert_eq!(
+        broker.run("topics list .*"),
+        "__consumer_offsets\n_schemas\n"
+    );
+    broker.run("topics alter _schemas --partitions 2");
+    broker.run("topics --delete --topic x.*,_schemas");
+    assert_eq!(broker.run("topics list"), "__consumer_offsets\n");
+}
+
+#[test]
+fn several_filters_describe_the_partitions_of_any_of_them() {
+    let broker = Broker::start("--topic t");
+    for describe in ["topics describe", "topics --describe"] {
+        let one = format!("{describe} --unavailable-partitions");
+        assert_eq!(broker.run(&one), "");
+        let both = broker.run(&format!("{one} --at-min-isr-partitions"));
+        assert_eq!(cells(&both, &[3]), "0");
+        broker.assert_fails(&format!("{one} --topics-with-overrides"), "be used with");
+    }
+}
+
+#[test]
 fn a_missing_topic_is_reported_once() {
     let broker = Broker::start("");
     for action in ["describe", "delete", "alter --partitions 2"] {
@@ -205,7 +244,6 @@ fn an_option_wins_over_its_variable_and_one_without_effect_gets_a_warning() {
         ("produce t -f /dev/null --producer.config /dev/null", true),
     ] {
         let mut command = highwater(&Vec::from_iter(line.split(' ')));
-        command.env("HIGHWATER_BOOTSTRAP_SERVER", "no address");
         command.env("HIGHWATER_COMMAND_CONFIG", "absent");
         let output = command.args(["-b", &server]).run_to_end();
         assert_eq!(output.status.success(), succeeds, "{line}: {output:?}");

@@ -10,6 +10,7 @@ use highwater_wire::Api;
 use kafka_protocol::messages::ApiVersionsResponse;
 
 use crate::cluster_options::ClusterOptions;
+use crate::error::fail_at_end;
 
 /// The controller-only API keys, which are listed only for nodes that serve them.
 const OF_CONTROLLERS: [i16; 12] = [52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82];
@@ -34,7 +35,10 @@ pub(crate) async fn print(cluster: &Cluster, out: &mut dyn Write) -> Result<()> 
             answer.and_then(|answer| KafkaError::check(answer.error_code, None).map(|()| answer));
         match answer {
             Ok(answer) => writeln!(out, "{} -> {}", name(&node), versions(&answer))?,
-            Err(error) => writeln!(out, "{} -> ERROR: {}", name(&node), error.in_full())?,
+            Err(error) => {
+                fail_at_end();
+                writeln!(out, "{} -> ERROR: {}", name(&node), error.in_full())?;
+            }
         }
     }
     Ok(())

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use highwater_cluster_client::admin::{ClientProperties, Cluster, Endpoint, KafkaError};
 
+use crate::properties::properties_of_file;
+
 /// The client id of tools that have none of their own in Kafka.
 pub(crate) const CLIENT_ID: &str = "adminclient-1";
 
@@ -30,7 +32,7 @@ impl ClusterOptions {
     /// # Errors
     /// When an address or a property is wrong.
     pub(crate) fn cluster_named(&self, client_id: &str) -> Result<Cluster, KafkaError> {
-        let properties = ClientProperties::load(self.command_config.as_deref())?;
+        let properties = properties_of_file(self.command_config.as_deref())?;
         Cluster::new(&self.bootstrap_server, &properties, client_id)
     }
 }
@@ -50,7 +52,7 @@ pub(crate) struct EitherBootstrap {
 
 impl EitherBootstrap {
     pub(crate) fn cluster(&self, command_config: Option<&Path>) -> Result<Cluster, KafkaError> {
-        self.cluster_with(&ClientProperties::load(command_config)?)
+        self.cluster_with(&properties_of_file(command_config)?)
     }
 
     /// Creates the admin client from properties that are already loaded.
@@ -79,7 +81,7 @@ pub(crate) fn connect(
     command_config: Option<&Path>,
     defaults: &[(&str, &str)],
 ) -> Result<Cluster, KafkaError> {
-    let mut properties = ClientProperties::load(command_config)?;
+    let mut properties = properties_of_file(command_config)?;
     for (key, value) in defaults {
         properties.set_default(key, value);
     }

@@ -14,6 +14,7 @@ use kafka_protocol::messages::{
 
 use crate::broker_api_versions;
 use crate::cluster_options::EitherBootstrap;
+use crate::error::fail_on;
 
 /// Commands of the tool.
 #[derive(Debug, Subcommand)]
@@ -156,9 +157,9 @@ impl Unregister {
             Ok(()) => writeln!(out, "{role} {} is no longer registered.", self.id)?,
             Err(error) if error.is_unsupported() => {
                 let role = role.to_lowercase();
-                writeln!(
+                fail_on(
                     out,
-                    "The target cluster does not support the {role} unregistration API."
+                    &format!("The target cluster does not support the {role} unregistration API."),
                 )?;
             }
             Err(error) => return Err(error.into()),

@@ -17,6 +17,7 @@ use kafka_protocol::messages::delete_records_request::{
 use kafka_protocol::messages::delete_records_response::DeleteRecordsResponse;
 
 use crate::cluster_options::ClusterOptions;
+use crate::error::fail_at_end;
 use crate::json;
 use crate::lists::{duplicates, joined};
 
@@ -42,7 +43,10 @@ pub(super) async fn run(arguments: DeleteRecordsArguments, out: &mut dyn Write) 
     for (partition, result) in results {
         match result {
             Ok(offset) => writeln!(out, "partition: {partition}\tlow_watermark: {offset}")?,
-            Err(error) => writeln!(out, "partition: {partition}\terror: {}", error.in_full())?,
+            Err(error) => {
+                fail_at_end();
+                writeln!(out, "partition: {partition}\terror: {}", error.in_full())?;
+            }
         }
     }
     Ok(())

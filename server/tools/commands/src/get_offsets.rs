@@ -10,7 +10,7 @@ use highwater_cluster::topic_name::is_internal;
 use highwater_cluster_client::admin::{TopicListing, TopicPartition};
 
 use crate::cluster_options::ClusterOptions;
-use crate::error::{reason, warn};
+use crate::error::{reason, warn_and_fail};
 use crate::patterns::TopicPattern;
 
 /// The offset that a broker returns if no record matches the timestamp.
@@ -69,7 +69,7 @@ async fn print_offsets(arguments: GetOffsetsArguments, out: &mut dyn Write) -> R
         match offset {
             Ok(NO_OFFSET) => {}
             Ok(offset) => writeln!(out, "{}:{}:{offset}", partition.topic, partition.partition)?,
-            Err(error) => warn(&format!(
+            Err(error) => warn_and_fail(&format!(
                 "Skip getting offsets for topic-partition {partition} due to error: {}",
                 error.in_full()
             )),

@@ -11,6 +11,7 @@ use kafka_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use serde::Serialize;
 
 use crate::cluster_options::ClusterOptions;
+use crate::error::fail_at_end;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order, hash_map_order_by, partition_hash};
 use crate::lists::{java_int, joined};
 
@@ -60,6 +61,11 @@ pub(super) async fn run(arguments: LogDirsArguments, out: &mut dyn Write) -> Res
         "Received log directory information from brokers {}",
         joined(&brokers)
     )?;
+    // The replicas in a directory that has failed are not listed.
+    let mut dirs = answers.iter().flat_map(|(_, response)| &response.results);
+    if dirs.any(|dir| dir.error_code != 0) {
+        fail_at_end();
+    }
     let json = serde_json::to_string(&report(&answers, &topics))?;
     Ok(writeln!(out, "{json}")?)
 }

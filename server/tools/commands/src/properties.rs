@@ -1,9 +1,12 @@
 //! `KEY=VALUE` properties from a file and from options. Later values override earlier ones.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Error, Result};
 use highwater_cluster_client::admin::{ClientProperties, KafkaError, read_properties};
+use highwater_config::Property;
 
 /// The properties of a line reader or a formatter. Unlike client properties, values are not trimmed, because whitespace
 /// may be a separator.
@@ -73,14 +76,38 @@ pub(crate) fn client_properties<'a>(
 ) -> Result<ClientProperties, KafkaError> {
     let file = files.into_iter().find_map(Option::as_deref);
     let options = options.into_iter().map(|option| key_value(option));
-    ClientProperties::load_with(file, &options.collect::<Result<Vec<_>, _>>()?)
+    ClientProperties::of(
+        entries_of_file(file)?,
+        &options.collect::<Result<Vec<_>, _>>()?,
+    )
+}
+
+/// The client properties of a tool that has no options for single properties.
+pub(crate) fn properties_of_file(file: Option<&Path>) -> Result<ClientProperties, KafkaError> {
+    ClientProperties::of(entries_of_file(file)?, &[])
+}
+
+type Entries = Result<Vec<Property>, KafkaError>;
+
+/// The entries of a file of client properties. It is read only once, because it may be a pipe, and both the choice of
+/// the servers and the client need it.
+pub(crate) fn entries_of_file(file: Option<&Path>) -> Entries {
+    static READ: Mutex<BTreeMap<PathBuf, Entries>> = Mutex::new(BTreeMap::new());
+    let Some(file) = file else {
+        return Ok(Vec::new());
+    };
+    let mut read = READ.lock().unwrap_or_else(PoisonError::into_inner);
+    let entries = read.entry(file.to_owned());
+    entries
+        .or_insert_with(|| ClientProperties::read(file))
+        .clone()
 }
 
 /// Splits `key=value`. The value may be empty.
 ///
 /// # Errors
 /// When there is no key or no `=`.
-fn key_value(property: &str) -> Result<(&str, &str), KafkaError> {
+pub(crate) fn key_value(property: &str) -> Result<(&str, &str), KafkaError> {
     match property.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key, value)),
         _ => {

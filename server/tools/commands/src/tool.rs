@@ -10,7 +10,7 @@ use anyhow::{Error, Result, anyhow};
 use clap::Subcommand;
 use highwater_cluster_client::outage;
 
-use crate::error::{Exit, in_full, warn};
+use crate::error::{conclude, warn};
 use crate::printable::Printable;
 use crate::{
     acls, broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
@@ -18,9 +18,6 @@ use crate::{
     get_offsets, groups, leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign,
     rebalance, share_groups, streams_groups, topics, transactions,
 };
-
-/// The exit code after a failure or a usage error, as in Kafka.
-const FAILURE: u8 = 1;
 
 /// The subcommand for `kafka-cluster.sh`, because `highwater cluster` starts brokers.
 const CLUSTER_TOOL: &str = "cluster-tool";
@@ -178,18 +175,7 @@ pub(crate) fn run_on_stdout(work: impl AsyncFnOnce(&mut dyn Write) -> Result<()>
         }
         Err(error) => Err(anyhow!("cannot start the tool's async runtime: {error}")),
     };
-    let Err(error) = result else {
-        return ExitCode::SUCCESS;
-    };
-    match (error.downcast_ref::<io::Error>(), error.downcast_ref()) {
-        // A broken pipe, as with `| head`, is not a failure.
-        (Some(error), _) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
-        (_, Some(Exit(code))) => ExitCode::from(*code),
-        _ => {
-            warn(&in_full(&error));
-            ExitCode::from(FAILURE)
-        }
-    }
+    conclude(result)
 }
 
 /// Whether a subcommand is one of the tools.

@@ -68,18 +68,31 @@ impl ClientProperties {
         Self::load_with(file, &[])
     }
 
-    /// Like [`load`](Self::load), with `overrides` taking precedence over the file. Config provider references are
-    /// resolved in both.
+    /// Like [`load`](Self::load), with `overrides` taking precedence over the file.
     ///
     /// # Errors
-    /// The errors of [`load`](Self::load), and when a config provider fails.
+    /// The errors of [`read`](Self::read) and [`of`](Self::of).
     pub fn load_with(file: Option<&Path>, overrides: &[(&str, &str)]) -> Result<Self, KafkaError> {
-        let read = file
-            .map(|it| read_properties_file_with(it, librdkafka::LITERAL))
-            .transpose();
-        let mut given = read
-            .map_err(|error| KafkaError::config(error.to_string()))?
-            .unwrap_or_default();
+        Self::of(
+            file.map(Self::read).transpose()?.unwrap_or_default(),
+            overrides,
+        )
+    }
+
+    /// The entries of a client's properties file, as they are written.
+    ///
+    /// # Errors
+    /// When the file cannot be read or parsed.
+    pub fn read(file: &Path) -> Result<Vec<Property>, KafkaError> {
+        read_properties_file_with(file, librdkafka::LITERAL)
+            .map_err(|error| KafkaError::config(error.to_string()))
+    }
+
+    /// The entries of a file, with `overrides` taking precedence. Config provider references are resolved in both.
+    ///
+    /// # Errors
+    /// When a config provider fails, or the properties ask for a protocol that this client does not support.
+    pub fn of(mut given: Vec<Property>, overrides: &[(&str, &str)]) -> Result<Self, KafkaError> {
         drop_overridden(&mut given);
         given.extend(
             overrides

@@ -32,7 +32,7 @@ pub(super) async fn describe(
             )?;
             return Ok(());
         }
-        None => every(cluster, kind).await?,
+        None => every(cluster, kind, &[]).await?,
     };
     for name in &names {
         let configs = cluster
@@ -45,7 +45,7 @@ pub(super) async fn describe(
 
 /// Whether the resource exists, or has settings although it does not exist.
 async fn is_known(cluster: &Cluster, kind: EntityType, name: &str) -> Result<bool, KafkaError> {
-    let mut known = BTreeSet::from_iter(every(cluster, kind).await?);
+    let mut known = BTreeSet::from_iter(every(cluster, kind, &[name.to_owned()]).await?);
     if matches!(
         kind,
         EntityType::Topics | EntityType::Brokers | EntityType::BrokerLoggers
@@ -55,8 +55,13 @@ async fn is_known(cluster: &Cluster, kind: EntityType, name: &str) -> Result<boo
     Ok(known.contains(name))
 }
 
-/// The names of all resources of a type, in the order in which Kafka's tool prints them.
-async fn every(cluster: &Cluster, kind: EntityType) -> Result<Vec<String>, KafkaError> {
+/// The names of all resources of a type, in the order in which Kafka's tool prints them. If any are `named`, only those
+/// are needed.
+async fn every(
+    cluster: &Cluster,
+    kind: EntityType,
+    named: &[String],
+) -> Result<Vec<String>, KafkaError> {
     match kind {
         EntityType::Topics => {
             let topics = cluster.list_topics().await?;
@@ -72,7 +77,7 @@ async fn every(cluster: &Cluster, kind: EntityType) -> Result<Vec<String>, Kafka
         }
         EntityType::ClientMetrics => with_settings(cluster, ResourceType::ClientMetrics).await,
         EntityType::Groups => {
-            let listed = crate::groups::list(cluster, &[], &[]).await?;
+            let listed = crate::groups::list(cluster, &[], &[], named).await?;
             let mut groups: BTreeSet<_> = listed
                 .iter()
                 .map(|group| group.group_id.to_string())

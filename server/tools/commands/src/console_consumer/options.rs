@@ -81,7 +81,7 @@ pub(super) struct MoreOptions {
 
     /// Deprecated name of --command-property
     #[arg(long, value_name = "KEY=VALUE", conflicts_with = "command_property")]
-    consumer_property: Vec<String>,
+    pub(super) consumer_property: Vec<String>,
 }
 
 /// The warnings for deprecated options. `old_config` is the tool's old name of `--command-config`.

@@ -56,11 +56,13 @@ pub(crate) struct Consume {
 impl ShortCommand for Consume {
     async fn run(self, out: &mut dyn Write) -> Result<()> {
         let (connection, Hidden(more)) = (self.connection, self.more);
+        let (file, properties) = (&more.consumer_config, &self.more_common.0.consumer_property);
+        let target = connection.target_with(None, file.as_ref(), properties)?;
         let console = ConsoleConsumerArguments {
             given: self.given,
             common: ConsoleOptions {
-                bootstrap_server: connection.checked_address().await?,
-                command_config: connection.file(more.consumer_config.as_ref()),
+                bootstrap_server: target.checked_address().await?,
+                command_config: target.file,
                 command_property: connection.command_property,
                 group: self.group,
                 max_messages: self.max_messages.unwrap_or(-1),

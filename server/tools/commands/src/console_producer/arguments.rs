@@ -115,7 +115,7 @@ pub(super) struct MoreArguments {
 
     /// Deprecated name of --command-property
     #[arg(long, value_name = "KEY=VALUE", conflicts_with = "command_property")]
-    producer_property: Vec<String>,
+    pub(super) producer_property: Vec<String>,
 
     /// Deprecated name of --command-config
     #[arg(

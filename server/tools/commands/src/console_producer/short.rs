@@ -32,11 +32,13 @@ pub(crate) struct Produce {
 impl ShortCommand for Produce {
     async fn run(self, out: &mut dyn Write) -> Result<()> {
         let (connection, Hidden(more)) = (self.connection, self.more);
+        let target =
+            connection.target_with(None, more.producer_config.as_ref(), &more.producer_property)?;
         let console = ConsoleProducerArguments {
             given: self.given,
             topic: self.topic.name(),
-            bootstrap_server: connection.checked_address().await?,
-            command_config: connection.file(more.producer_config.as_ref()),
+            bootstrap_server: target.checked_address().await?,
+            command_config: target.file,
             command_property: connection.command_property,
             more,
         };

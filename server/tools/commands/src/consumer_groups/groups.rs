@@ -50,7 +50,7 @@ pub(super) async fn list(
         [] => ["Classic", "Consumer"].map(str::to_owned).to_vec(),
         types => types.to_vec(),
     };
-    let groups = crate::groups::list(cluster, states, &wanted).await?;
+    let groups = crate::groups::list(cluster, states, &wanted, &[]).await?;
     let listed = groups.into_iter().filter_map(|group| {
         let type_ = match group.group_type.as_str() {
             "" => "Classic",

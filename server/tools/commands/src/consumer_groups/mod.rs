@@ -19,7 +19,7 @@ use self::groups::wanted;
 use crate::error::warn;
 use crate::group_admin::position::Position;
 use crate::group_admin::{
-    self, GroupOptions, committed, print_error, report_deletions, report_failure,
+    self, GroupOptions, committed, print_remark, report_deletions, report_failure,
 };
 use crate::printable::cell;
 use crate::short_forms::Style;
@@ -53,7 +53,7 @@ pub(super) async fn run(arguments: ConsumerGroupsArguments, out: &mut dyn Write)
         }
         Action::ValidateRegex(_) => Ok(()),
     };
-    report_failure(KIND, result, out)
+    report_failure(KIND, result, matches!(action, Action::Describe), out)
 }
 
 async fn list(
@@ -123,7 +123,7 @@ fn announce(group: &groups::Description, out: &mut dyn Write) -> Result<bool> {
     let id = cell(&group.id);
     match group.state.as_str() {
         "Dead" => {
-            print_error(out, &format!("Consumer group '{id}' does not exist."))?;
+            print_remark(out, &format!("Consumer group '{id}' does not exist."))?;
             return Ok(false);
         }
         "Empty" => {

@@ -125,9 +125,9 @@ impl Diagnosis {
 
 impl ShortCommand for DoctorArguments {
     async fn run(self, out: &mut dyn Write) -> Result<()> {
-        let properties = self.connection.properties()?;
-        let address = self.connection.live_address().await?;
-        let address = address.unwrap_or_else(|| self.connection.address());
+        let target = self.connection.target()?;
+        let properties = target.properties()?;
+        let address = target.live_address().await?.unwrap_or(target.address()?);
         let bootstrap = || Direct::to_each(&address, &properties, CLIENT_ID);
         let least_severe = if self.problems_only {
             Severity::Problem

@@ -9,7 +9,7 @@ use highwater_storage::producer_state::{ProducerSnapshot, SnapshotEntry, Snapsho
 
 use super::files::read;
 use super::log::optional_long;
-use crate::error::warn;
+use crate::error::warn_and_fail;
 
 pub(super) fn dump_transaction_index(file: &Path, out: &mut dyn Write) -> Result<()> {
     let entries = read_transaction_index(&read(file)?);
@@ -31,10 +31,9 @@ pub(super) fn dump_producer_snapshot(file: &Path, out: &mut dyn Write) -> Result
                 writeln!(out, "{}", producer(entry))?;
             }
         }
-        // As in Kafka, the error is printed but does not fail the tool.
         Err(error) => {
             out.flush()?;
-            warn(&corrupt(&error));
+            warn_and_fail(&corrupt(&error));
         }
     }
     Ok(())

@@ -14,7 +14,7 @@ use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
 use super::reset::parse_partitions;
 use super::tables::or_missing;
-use super::{GROUP_ERRORS, Offsets, print_error};
+use super::{GROUP_ERRORS, Offsets, note_refused_deletion, print_error, print_remark};
 use crate::printable::cell;
 use crate::table::Table;
 
@@ -84,13 +84,18 @@ pub(crate) async fn delete(
             .or_else(|| top.clone());
         results.insert((partition.topic, partition.partition), error);
     }
+    results
+        .values()
+        .flatten()
+        .chain(&top)
+        .for_each(note_refused_deletion);
     let first = of_partitions.into_values().next();
     match top.or(first) {
         None => writeln!(
             out,
             "Request succeeded for deleting offsets from group {group}."
         )?,
-        Some(error) if error.is_any(&GROUP_ERRORS) => print_error(out, &error.message)?,
+        Some(error) if error.is_any(&GROUP_ERRORS) => print_remark(out, &error.message)?,
         Some(error) if error.is_any(&PARTITION_ERRORS) => print_error(
             out,
             "Encountered some partition-level error, see the follow-up details.",

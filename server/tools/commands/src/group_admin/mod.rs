@@ -11,7 +11,7 @@ mod time;
 
 use std::io::Write;
 
-use anyhow::{Error, Result};
+use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo};
 use highwater_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 use highwater_wire::strings::group_id;
@@ -21,7 +21,7 @@ use kafka_protocol::protocol::Request;
 
 pub(crate) use self::csv::Offsets;
 pub(crate) use self::options::{Action, GroupOptions, RelativeReset, SCENARIOS, choose};
-use crate::error::in_full;
+use crate::error::{fail_at_end, in_full};
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
 
@@ -53,24 +53,42 @@ pub(crate) fn wrapped(error: KafkaError) -> Failure {
     ))
 }
 
+/// Prints an error, with which the command goes on, and fails at its end.
 pub(crate) fn print_error(out: &mut dyn Write, text: &str) -> Result<()> {
+    fail_at_end();
+    print_remark(out, text)
+}
+
+/// Prints what Kafka's tools word as an error although nothing has failed, such as that a group does not exist.
+pub(crate) fn print_remark(out: &mut dyn Write, text: &str) -> Result<()> {
     Ok(writeln!(out, "\nError: {text}")?)
 }
 
-/// Whether an error came from the cluster rather than from the command line.
-pub(crate) fn is_failure(error: &Error) -> bool {
-    error.is::<KafkaError>() || error.is::<Failure>()
+/// Fails the command at its end, unless there was no group to delete from.
+pub(crate) fn note_refused_deletion(error: &KafkaError) {
+    if !error.is(ResponseError::GroupIdNotFound) {
+        fail_at_end();
+    }
 }
 
-/// Reports an error of the cluster on stdout and then succeeds, as Kafka's tools do. `kind` is the type of the groups.
-pub(crate) fn report_failure(kind: &str, result: Result<()>, out: &mut dyn Write) -> Result<()> {
+/// Reports an error of the cluster on stdout, as Kafka's tools do. `kind` is the type of the groups. With
+/// `may_be_missing`, a group that does not exist is no failure.
+pub(crate) fn report_failure(
+    kind: &str,
+    result: Result<()>,
+    may_be_missing: bool,
+    out: &mut dyn Write,
+) -> Result<()> {
     match result {
-        Err(error) if is_failure(&error) => {
-            let error = in_full(&error);
-            print_error(
-                out,
-                &format!("Executing {kind} group command failed due to {error}"),
-            )
+        Err(error) if error.is::<KafkaError>() || error.is::<Failure>() => {
+            let text = format!(
+                "Executing {kind} group command failed due to {}",
+                in_full(&error)
+            );
+            match error.downcast_ref().and_then(KafkaError::kind) {
+                Some(ResponseError::GroupIdNotFound) if may_be_missing => print_remark(out, &text),
+                _ => print_error(out, &text),
+            }
         }
         result => result,
     }
@@ -101,13 +119,15 @@ pub(crate) async fn describe<R: Request, G>(
     cluster.ask_coordinator(call, id, ask).await
 }
 
-/// Lists the groups of this kind in the order of Kafka's tools, filtered by state if any states are given.
+/// Lists the groups of this kind in the order of Kafka's tools, filtered by state if any states are given. If
+/// any groups are `named`, only those are needed.
 pub(crate) async fn list(
     cluster: &Cluster,
     kind: &str,
     states: &[String],
+    named: &[String],
 ) -> Result<Vec<ListedGroup>, KafkaError> {
-    let mut groups = crate::groups::list(cluster, states, &[kind.to_owned()]).await?;
+    let mut groups = crate::groups::list(cluster, states, &[kind.to_owned()], named).await?;
     groups.retain(|group| group.group_type.eq_ignore_ascii_case(kind));
     hash_map_order(&mut groups, DEFAULT_CAPACITY, |group| &group.group_id);
     Ok(groups)
@@ -124,10 +144,10 @@ pub(crate) async fn print_list(
     out: &mut dyn Write,
 ) -> Result<()> {
     if options.state.is_some() {
-        let groups = list(cluster, kind, &options.states(valid_states)?).await?;
+        let groups = list(cluster, kind, &options.states(valid_states)?, &[]).await?;
         return Ok(write!(out, "{}", tables::listing(&groups))?);
     }
-    for group in list(cluster, kind, &[]).await.map_err(failure)? {
+    for group in list(cluster, kind, &[], &[]).await.map_err(failure)? {
         writeln!(out, "{}", cell(&group.group_id))?;
     }
     Ok(())
@@ -175,7 +195,11 @@ pub(crate) fn report_deletions(
         )?;
         return Ok(());
     }
-    print_error(out, &format!("Deletion of some {kind} groups failed:"))?;
+    let errors = results
+        .iter()
+        .filter_map(|(_, result)| result.as_ref().err());
+    errors.for_each(note_refused_deletion);
+    print_remark(out, &format!("Deletion of some {kind} groups failed:"))?;
     for (id, result) in results {
         if let Err(error) = result {
             let (id, error) = (cell(id), error.in_full());

@@ -4,9 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
-use highwater_cluster_client::admin::{ClientProperties, Cluster};
+use highwater_cluster_client::admin::Cluster;
 
 use crate::cluster_options::CLIENT_ID;
+use crate::properties::properties_of_file;
 use crate::short_forms::Style;
 
 /// The options that choose the target offsets of a reset.
@@ -214,7 +215,7 @@ impl GroupOptions {
 
     /// Creates the admin client.
     pub(crate) fn cluster(&self) -> Result<Cluster> {
-        let mut properties = ClientProperties::load(self.command_config.as_deref())?;
+        let mut properties = properties_of_file(self.command_config.as_deref())?;
         properties.set("default.api.timeout.ms", &self.timeout.to_string());
         let servers = self.bootstrap_server.as_deref().unwrap_or_default();
         Ok(Cluster::new(servers, &properties, CLIENT_ID)?)

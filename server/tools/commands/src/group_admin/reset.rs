@@ -13,8 +13,8 @@ use highwater_host::clock::now_ms;
 use kafka_protocol::ResponseError;
 
 use super::{
-    Failure, GroupOptions, Offsets, RelativeReset, bare, csv, plan_file, print_error, tables, time,
-    wrapped,
+    Failure, GroupOptions, Offsets, RelativeReset, bare, csv, plan_file, print_error, print_remark,
+    tables, time, wrapped,
 };
 use crate::error::warn;
 use crate::lists::joined;
@@ -108,7 +108,13 @@ impl<'a> Reset<'a> {
         }
         if let Some((file, plan)) = options.from_file.as_ref().zip(self.from_file.as_ref()) {
             let Some(offsets) = plan.groups.get(group).cloned() else {
-                print_error(out, &format!("No reset plan for group {group} found."))?;
+                // With `--all-groups`, the file chooses the groups.
+                let print = if options.all_groups {
+                    print_remark
+                } else {
+                    print_error
+                };
+                print(out, &format!("No reset plan for group {group} found."))?;
                 return Ok(Offsets::new());
             };
             check_topics(cluster, file, plan, &offsets).await?;

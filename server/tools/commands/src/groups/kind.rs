@@ -20,7 +20,7 @@ pub(super) enum Kind {
 
 /// The kind of each group that the client may see.
 pub(super) async fn kinds(cluster: &Cluster) -> Result<BTreeMap<String, Kind>, KafkaError> {
-    let listed = super::list(cluster, &[], &[]).await?;
+    let listed = super::list_available(cluster, &[], &[]).await?;
     let kinds = listed.iter().map(|group| {
         let kind = match (
             super::type_name(&group.group_type),

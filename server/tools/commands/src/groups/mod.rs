@@ -15,7 +15,7 @@ use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::protocol::StrBytes;
 
 use crate::cluster_options::ClusterOptions;
-use crate::error::{fail_on, warn};
+use crate::error::{fail_on, warn_and_fail};
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
 
@@ -76,7 +76,7 @@ async fn print_list(filter: &Filter, cluster: &Cluster, out: &mut dyn Write) -> 
         None if filter.share => Some("Share"),
         None => filter.streams.then_some("Streams"),
     };
-    let mut groups = match list(cluster, &[], &[]).await {
+    let mut groups = match list(cluster, &[], &[], &[]).await {
         Ok(groups) => groups,
         Err(KafkaError { message, .. }) => {
             return fail_on(
@@ -123,9 +123,42 @@ fn type_name(name: &str) -> Option<&'static str> {
         .find(|known| known.eq_ignore_ascii_case(name))
 }
 
+/// As [`list_available`], but fails the command if a group that it needs may be left out. It needs the `named` groups, or
+/// all if it names none.
+pub(crate) async fn list(
+    cluster: &Cluster,
+    states: &[String],
+    types: &[String],
+    named: &[String],
+) -> Result<Vec<ListedGroup>, KafkaError> {
+    let groups = list_available(cluster, states, types).await?;
+    if named.is_empty() {
+        report_unlisted(cluster, None).await?;
+    }
+    for id in named {
+        if !groups.iter().any(|group| group.group_id.as_str() == id) {
+            report_unlisted(cluster, Some(id)).await?;
+        }
+    }
+    Ok(groups)
+}
+
+/// Fails the command if this group, or else any group, has no coordinator to list it.
+async fn report_unlisted(cluster: &Cluster, id: Option<&str>) -> Result<(), KafkaError> {
+    if let Some(outage) = cluster
+        .missing_coordinators(GROUP_METADATA_TOPIC, id)
+        .await?
+    {
+        warn_and_fail(&format!(
+            "{outage} The groups that are stored there have no coordinator, and are not listed."
+        ));
+    }
+    Ok(())
+}
+
 /// Lists the groups of all brokers, sorted by id. Brokers that support the filters apply them. An empty filter matches
 /// all groups.
-pub(crate) async fn list(
+async fn list_available(
     cluster: &Cluster,
     states: &[String],
     types: &[String],
@@ -153,14 +186,6 @@ pub(crate) async fn list(
         Ok(groups)
     });
     let mut groups = listed.await?;
-    if let Some(outage) = cluster
-        .missing_coordinators(GROUP_METADATA_TOPIC, None)
-        .await?
-    {
-        warn(&format!(
-            "{outage} The groups that are stored there have no coordinator, and are not listed."
-        ));
-    }
     // Two brokers may list a group while its coordinator moves.
     groups.sort_by(|one, other| one.group_id.cmp(&other.group_id));
     groups.dedup_by(|one, other| one.group_id == other.group_id);

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use clap::Args;
 use indexmap::IndexSet;
 use kafka_protocol::ResponseError;
 
 use super::kind::{Kind, kind_of, kinds, not_listed};
-use super::{Filter, HAS_MEMBERS, print_list};
-use crate::error::{Exit, reason, warn};
+use super::{Filter, HAS_MEMBERS, print_list, report_unlisted};
+use crate::error::{reason, warn, warn_and_fail};
 use crate::group_admin::{self, GroupOptions};
 use crate::printable::{Printable, cell};
 use crate::short_forms::{Changes, Connection, ShortCommand, Style, Unused};
@@ -85,12 +85,13 @@ impl ShortCommand for Describe {
 
     async fn run(self, out: &mut dyn Write) -> Result<()> {
         let out = &mut Printable(out);
-        let mut properties = self.connection.properties()?;
+        let target = self.connection.target()?;
+        let mut properties = target.properties()?;
         match self.timeout {
             Some(ms) => properties.set("default.api.timeout.ms", &ms.to_string()),
             None => properties.set_default("default.api.timeout.ms", "30000"),
         }
-        let cluster = self.connection.cluster_with(&properties).await?;
+        let cluster = target.cluster(&properties).await?;
         let kinds = kinds(&cluster).await?;
         let mut wanted = BTreeSet::new();
         for id in self.operands.iter().chain(&self.group) {
@@ -98,13 +99,13 @@ impl ShortCommand for Describe {
             wanted.insert((kind.with_context(|| not_listed(id))?, id));
         }
         if self.all_groups || wanted.is_empty() {
+            report_unlisted(&cluster, None).await?;
             wanted.extend(kinds.iter().map(|(id, kind)| (*kind, id)));
             wanted.retain(|(kind, _)| *kind != Kind::Other);
         }
         if wanted.is_empty() {
             warn("There are no groups that you have permission to describe.");
         }
-        let mut has_failed = false;
         for (kind, id) in wanted {
             let options = GroupOptions {
                 style: Style::Short,
@@ -124,15 +125,13 @@ impl ShortCommand for Describe {
             };
             out.flush()?;
             if let Err(error) = described {
-                warn(&format!(
+                warn_and_fail(&format!(
                     "Cannot describe group {}: {}",
                     cell(id),
                     reason(error)?
                 ));
-                has_failed = true;
             }
         }
-        ensure!(!has_failed, Exit(1));
         Ok(())
     }
 }

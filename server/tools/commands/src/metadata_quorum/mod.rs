@@ -9,11 +9,12 @@ use std::path::PathBuf;
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
-use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError, requests};
+use highwater_cluster_client::admin::{Cluster, KafkaError, requests};
 use highwater_host::clock::now_ms;
 use kafka_protocol::messages::{DescribeClusterRequest, DescribeQuorumResponse};
 
 use crate::cluster_options::EitherBootstrap;
+use crate::properties::properties_of_file;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -77,7 +78,7 @@ pub(super) async fn run(arguments: MetadataQuorumArguments, out: &mut dyn Write)
         let file = file.display();
         bail!("Properties file {file} does not exists!");
     }
-    let properties = ClientProperties::load(command_config)?;
+    let properties = properties_of_file(command_config)?;
     let cluster = arguments.bootstrap.cluster_with(&properties)?;
     match arguments.command {
         QuorumCommand::Describe {

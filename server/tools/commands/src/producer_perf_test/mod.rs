@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use self::payload::{Keys, Payloads};
 use self::stats::Stats;
-use crate::error::warn;
+use crate::error::warn_and_fail;
 
 pub(super) async fn run(arguments: ProducerPerfTestArguments, out: &mut dyn Write) -> Result<()> {
     let plan = arguments.plan()?;
@@ -98,7 +98,7 @@ fn note(
 ) -> Result<()> {
     for completion in producer.completions() {
         if let Some(error) = completion.error {
-            warn(&error.in_full());
+            warn_and_fail(&error.in_full());
             continue;
         }
         let record = completion.record;

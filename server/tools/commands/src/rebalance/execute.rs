@@ -17,7 +17,7 @@ use super::progress::Progress;
 use super::survey::{PER_REQUEST, Survey, UNKNOWN_TOPIC, replica_sizes};
 use super::throttles::Throttles;
 use super::{Move, RebalanceArguments};
-use crate::error::{Exit, in_full, warn};
+use crate::error::{Exit, in_full, warn, warn_and_fail};
 use crate::leader_election::elect_preferred;
 use crate::reassign::{Wanted, alter};
 use crate::signals::Signals;
@@ -259,7 +259,7 @@ async fn finish(
         let partitions = some.iter().copied().cloned().collect();
         for (partition, error) in elect_preferred(cluster, &partitions).await? {
             if !error.is(UNKNOWN_TOPIC) {
-                warn(&format!(
+                warn_and_fail(&format!(
                     "{partition} keeps its leader for now, because the preferred leader election failed: {}",
                     error.message
                 ));

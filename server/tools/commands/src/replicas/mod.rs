@@ -19,6 +19,7 @@ use tokio::io::Interest;
 use tokio::net::unix::pipe;
 
 use self::ask::{Answers, Asker, NoAnswer};
+use crate::error::fail_at_end;
 use crate::printable::Printable;
 use crate::short_forms::{Connection, ShortCommand};
 
@@ -125,12 +126,9 @@ impl ReplicasArguments {
 
 impl ShortCommand for ReplicasArguments {
     async fn run(self, out: &mut dyn Write) -> Result<()> {
-        let properties = self.connection.properties()?;
-        let bootstrap = Direct::to_each(
-            &self.connection.checked_address().await?,
-            &properties,
-            CLIENT_ID,
-        )?;
+        let target = self.connection.target()?;
+        let properties = target.properties()?;
+        let bootstrap = Direct::to_each(&target.checked_address().await?, &properties, CLIENT_ID)?;
         let timeout = Duration::from_millis(self.timeout_ms.into());
         let mut asker = Asker::new(bootstrap, self.topic.clone(), timeout);
         if self.watch {
@@ -139,8 +137,11 @@ impl ShortCommand for ReplicasArguments {
                 () = until_stdout_has_no_reader() => Ok(()),
             };
         }
-        let text = self.text(&self.look(&mut asker).await?)?;
-        Ok(Printable(out).write_all(text.as_bytes())?)
+        let view = self.look(&mut asker).await?;
+        if !view.not_asked.is_empty() {
+            fail_at_end();
+        }
+        Ok(Printable(out).write_all(self.text(&view)?.as_bytes())?)
     }
 }
 

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use super::http::HttpRegistry;
 use crate::cluster_tool;
-use crate::short_forms::Connection;
+use crate::short_forms::{Connection, Target};
 
 /// After this time without a broker's settings, the next broker is asked.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(15);
@@ -36,7 +36,8 @@ pub(super) struct RegistryOptions {
 
 impl RegistryOptions {
     pub(super) async fn connect(&self) -> Result<Box<dyn Registry>> {
-        let properties = self.connection.properties()?;
+        let target = self.connection.target_with(self.urls.as_ref(), None, &[])?;
+        let properties = target.properties()?;
         match self
             .urls
             .as_deref()
@@ -46,17 +47,17 @@ impl RegistryOptions {
                 urls,
                 &properties.without_librdkafka_tls(),
             )?)),
-            None => self.discover(&properties).await.map_err(|error| {
+            None => Self::discover(&target, &properties).await.map_err(|error| {
                 anyhow!("{error:#}\nTo name a registry's address, add --registry URL.")
             }),
         }
     }
 
-    async fn discover(&self, properties: &ClientProperties) -> Result<Box<dyn Registry>> {
-        let cluster = self.connection.cluster_with(properties).await?;
+    async fn discover(target: &Target, properties: &ClientProperties) -> Result<Box<dyn Registry>> {
+        let cluster = target.cluster(properties).await?;
         let mut failure = None;
         for node in cluster.nodes().await? {
-            match self.of_broker(&cluster, &node, properties).await {
+            match Self::of_broker(target, &cluster, &node, properties).await {
                 Ok(Some(registry)) => return Ok(registry),
                 Ok(None) => {}
                 Err(error) => {
@@ -86,7 +87,7 @@ impl RegistryOptions {
     }
 
     async fn of_broker(
-        &self,
+        target: &Target,
         cluster: &Cluster,
         node: &NodeInfo,
         properties: &ClientProperties,
@@ -106,7 +107,7 @@ impl RegistryOptions {
         else {
             return Ok(None);
         };
-        let bootstrap = self.connection.address();
+        let bootstrap = target.address()?;
         let is_local = bootstrap.split(',').all(|it| {
             it.rsplit_once(':')
                 .is_some_and(|(host, _)| is_loopback(host))

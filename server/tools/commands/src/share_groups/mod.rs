@@ -19,8 +19,8 @@ use crate::group_admin::position::{Position, whole_topics};
 use crate::group_admin::reset::Reset;
 use crate::group_admin::tables::assignment;
 use crate::group_admin::{
-    self, Action, Failure, GROUP_ERRORS, GroupOptions, bare, print_error, report_deletions,
-    report_failure,
+    self, Action, Failure, GROUP_ERRORS, GroupOptions, bare, note_refused_deletion, print_remark,
+    report_deletions, report_failure,
 };
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
@@ -41,12 +41,12 @@ pub(super) async fn run(arguments: ShareGroupsArguments, out: &mut dyn Write) ->
         Action::ResetOffsets => reset_offsets(options, &cluster, out).await,
         Action::DeleteOffsets => delete_offsets(options, &cluster, out).await,
     };
-    report_failure(KIND, result, out)
+    report_failure(KIND, result, action == Action::Describe, out)
 }
 
-/// The state of each share group.
-async fn states(cluster: &Cluster) -> Result<BTreeMap<String, String>, Failure> {
-    let groups = group_admin::list(cluster, KIND, &[])
+/// The state of each share group. If any are `named`, only those are needed.
+async fn states(cluster: &Cluster, named: &[String]) -> Result<BTreeMap<String, String>, Failure> {
+    let groups = group_admin::list(cluster, KIND, &[], named)
         .await
         .map_err(bare)?
         .into_iter();
@@ -61,7 +61,7 @@ pub(crate) async fn describe(
     out: &mut dyn Write,
 ) -> Result<()> {
     let wanted = if options.all_groups {
-        states(cluster).await?.into_keys().collect()
+        states(cluster, &[]).await?.into_keys().collect()
     } else {
         options.named_groups()
     };
@@ -85,7 +85,7 @@ pub(crate) async fn describe(
             continue;
         }
         match group.group_state.as_str() {
-            "Dead" => print_error(out, &format!("Share group '{shown}' does not exist."))?,
+            "Dead" => print_remark(out, &format!("Share group '{shown}' does not exist."))?,
             "Empty" => {
                 out.flush()?;
                 warn(&format!("\nShare group '{shown}' has no active members."));
@@ -138,7 +138,7 @@ pub(crate) async fn position(cluster: &Cluster, id: &str) -> Result<Position> {
 
 async fn delete(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     // Check the type first, because DeleteGroups would also delete a group of another type.
-    let states = states(cluster).await?;
+    let states = states(cluster, &options.group).await?;
     let mut wanted = if options.all_groups {
         states.keys().cloned().collect()
     } else {
@@ -217,14 +217,16 @@ async fn delete_offsets(
         Err(error) => (topic, Some(error)),
     });
     let results = Vec::from_iter(results);
-    if let Some(error) = results.iter().find_map(|(_, error)| *error) {
+    let mut errors = results.iter().filter_map(|(_, error)| *error);
+    errors.clone().for_each(note_refused_deletion);
+    if let Some(error) = errors.next() {
         match error.kind() {
-            _ if error.is_any(&GROUP_ERRORS) => print_error(out, &error.message)?,
+            _ if error.is_any(&GROUP_ERRORS) => print_remark(out, &error.message)?,
             // These errors are shown in the table.
             Some(
                 ResponseError::TopicAuthorizationFailed | ResponseError::UnknownTopicOrPartition,
             ) => {}
-            _ => print_error(
+            _ => print_remark(
                 out,
                 &format!("Encounter some unknown error: {}", error.in_full()),
             )?,

@@ -17,7 +17,7 @@ use kafka_protocol::messages::delete_share_group_offsets_request::DeleteShareGro
 use kafka_protocol::messages::share_group_describe_response::DescribedGroup;
 use kafka_protocol::messages::{DeleteShareGroupOffsetsRequest, ShareGroupDescribeRequest};
 
-use crate::error::warn;
+use crate::error::warn_and_fail;
 use crate::group_admin::{self, Offsets};
 
 /// A share group's progress in a partition. Unknown values are negative.
@@ -80,7 +80,7 @@ pub(super) async fn progress(
             let partition = TopicPartition::new(topic.topic_name.as_str(), found.partition_index);
             if let Err(error) = KafkaError::check(found.error_code, found.error_message.as_deref())
             {
-                warn(&format!("WARN Skipping the offset of {partition}: {error}"));
+                warn_and_fail(&format!("WARN Skipping the offset of {partition}: {error}"));
                 continue;
             }
             let progress = Progress {

@@ -1,33 +1,35 @@
-//! Which cluster a short command connects to: an option wins over its variable, and that over the default.
+//! The options with which a command names its cluster, and the files, variables and ports that they lead to.
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
 use clap::Args;
-use highwater_cluster_client::admin::{ClientProperties, Cluster};
-use highwater_config::read_properties_file;
+use highwater_cluster_client::admin::{ClientProperties, Cluster, Endpoint};
+use highwater_config::{Property, drop_overridden, is_provider_key, resolve_references};
 use tokio::net::TcpStream;
 
+use super::Style;
+use super::destination::{
+    Addresses, CONFIG_VARIABLE, LOCAL_BROKER, Named, SERVER_VARIABLE, Sources,
+};
 use super::local_cluster::{open_neighbours, survivors};
 use crate::cluster_options::CLIENT_ID;
-use crate::error::warn;
-use crate::properties::client_properties;
+use crate::error::{explain_failure, warn};
+use crate::properties::{client_properties, entries_of_file, key_value};
 
-const LOCAL_BROKER: &str = "127.0.0.1:9092";
 /// Where `highwater cluster` keeps its data by default.
 const LOCAL_CLUSTER: &str = "highwater-cluster";
-const SERVER_VARIABLE: &str = "HIGHWATER_BOOTSTRAP_SERVER";
-pub(super) const CONFIG_VARIABLE: &str = "HIGHWATER_COMMAND_CONFIG";
-pub(super) const ADDRESS_HELP: &str =
-    "Brokers to connect to [env: HIGHWATER_BOOTSTRAP_SERVER] [default: 127.0.0.1:9092]";
-const SERVER_KEYS: [&str; 3] = [
-    "bootstrap.servers",
-    "metadata.broker.list",
-    "bootstrap.controllers",
+pub(super) const ADDRESS_HELP: &str = "Brokers to connect to [env: HIGHWATER_BOOTSTRAP_SERVER] \
+                                       [default: the property bootstrap.servers, or else 127.0.0.1:9092]";
+/// The properties that name servers. The first one that is set counts.
+const SERVER_KEYS: [(&str, Endpoint); 3] = [
+    ("bootstrap.servers", Endpoint::Brokers),
+    ("metadata.broker.list", Endpoint::Brokers),
+    ("bootstrap.controllers", Endpoint::Controllers),
 ];
+const REGISTRY_KEY: &str = "schema.registry.url";
 /// How many times to try connecting, [`PAUSE`] apart, so that a broker that is still starting can open its port.
 const TRIES: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(50);
@@ -47,32 +49,114 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    pub(super) fn without_address(file: Option<&PathBuf>, properties: Vec<String>) -> Self {
-        Self {
-            bootstrap_server: None,
-            command_config: file.cloned(),
-            command_property: properties,
+    pub(crate) fn target(&self) -> Result<Target> {
+        self.target_with(None, None, &[])
+    }
+
+    /// As [`target`](Self::target), for a command that also has `--registry`, or older names of `-F` and `-X`.
+    pub(crate) fn target_with(
+        &self,
+        registry: Option<&String>,
+        file: Option<&PathBuf>,
+        properties: &[String],
+    ) -> Result<Target> {
+        let options = Named {
+            servers: (self.bootstrap_server.clone()).map(|it| (Endpoint::Brokers, Addresses(it))),
+            registry: registry.cloned().map(Addresses),
+        };
+        let file = self.command_config.as_ref().or(file);
+        let properties = [&self.command_property, properties].concat();
+        Target::of(Style::Short, options, file, properties)
+    }
+
+    pub(crate) async fn cluster(&self) -> Result<Cluster> {
+        let target = self.target()?;
+        target.cluster(&target.properties()?).await
+    }
+}
+
+/// Where a command connects to, and with which client properties.
+#[derive(Debug)]
+pub(crate) struct Target {
+    pub(super) sources: Sources,
+    /// The file of client properties.
+    pub(crate) file: Option<PathBuf>,
+    /// The client properties of the command line.
+    overrides: Vec<String>,
+}
+
+impl Target {
+    /// Adds the variables to what a command line has.
+    pub(super) fn of(
+        style: Style,
+        options: Named,
+        own_file: Option<&PathBuf>,
+        overrides: Vec<String>,
+    ) -> Result<Self> {
+        let of_variable = || variable(CONFIG_VARIABLE).map(PathBuf::from);
+        let mut file = own_file.cloned().or_else(of_variable);
+        let read = entries_of_file(file.as_deref());
+        let mut given = Vec::new();
+        for text in &overrides {
+            let (key, value) = key_value(text)?;
+            given.push(Property::new(key, value));
+        }
+        let mut providers = [read.as_deref().unwrap_or_default(), &given].concat();
+        providers.retain(|entry| is_provider_key(&entry.key));
+        let mut sources = Sources {
+            style,
+            options,
+            properties: named_by(given, &providers)?,
+            file: Named::default(),
+            variable: variable(SERVER_VARIABLE).map(|it| Addresses(it.to_string_lossy().into())),
+        };
+        let of_file = read.map_err(Into::into);
+        let of_file = of_file.and_then(|entries| named_by(entries, &providers));
+        // What a file that cannot be read is meant for is not known, which matters only if it is used.
+        let readable = of_file.map(|named| sources.file = named);
+        if own_file.is_some() {
+            if sources.options.servers.is_none() && sources.properties.servers.is_none() {
+                readable?;
+            }
+        } else if let Some(strangers) = sources.strangers()
+            && let Some(ignored) = file.take()
+        {
+            explain_failure(format!(
+                "{CONFIG_VARIABLE} was ignored, because it may be meant for other servers than {strangers}. To use it \
+                 there, add -F {}",
+                ignored.display()
+            ));
+        } else {
+            readable?;
+        }
+        Ok(Target {
+            sources,
+            file,
+            overrides,
+        })
+    }
+
+    pub(crate) fn properties(&self) -> Result<ClientProperties> {
+        Ok(client_properties([&self.file, &None], &self.overrides)?)
+    }
+
+    fn named_address(&self) -> Result<Option<String>> {
+        match self.sources.servers()? {
+            Some((Endpoint::Controllers, named)) => bail!(
+                "The client properties name the controllers {named}, but this command needs brokers. Name them with -b."
+            ),
+            servers => Ok(servers.map(|(_, Addresses(list))| list)),
         }
     }
 
-    fn given_address(&self) -> Option<String> {
-        let of_variable = || Some(variable(SERVER_VARIABLE)?.to_string_lossy().into_owned());
-        self.bootstrap_server.clone().or_else(of_variable)
-    }
-
     /// The bootstrap servers.
-    pub(crate) fn address(&self) -> String {
-        self.given_address().unwrap_or(LOCAL_BROKER.to_owned())
+    pub(crate) fn address(&self) -> Result<String> {
+        Ok(self.named_address()?.unwrap_or(LOCAL_BROKER.to_owned()))
     }
 
     /// As [`address`](Self::address), but if that is the default and no broker listens there, the other brokers of its
     /// cluster. Without any it fails quickly, where a client would retry for a minute.
     pub(crate) async fn checked_address(&self) -> Result<String> {
-        if self.given_address().is_none() && self.has_other_servers() {
-            warn(&format!(
-                "The property bootstrap.servers is not used. Connecting to {LOCAL_BROKER}; add -b for another address."
-            ));
-        }
         if let Some(address) = self.live_address().await? {
             return Ok(address);
         }
@@ -89,36 +173,15 @@ impl Connection {
         }
     }
 
-    /// As [`checked_address`](Self::checked_address), but refuses the default if the client properties may be meant for
-    /// other servers.
-    pub(super) async fn undisputed_address(&self) -> Result<String> {
-        if self.given_address().is_none() {
-            ensure!(
-                !self.has_other_servers(),
-                "The client properties name other servers than the default {LOCAL_BROKER}, and are not used for that: \
-                 name the brokers with -b"
-            );
-            ensure!(
-                !self.file(None).as_deref().is_some_and(is_pipe),
-                "Client properties in a pipe may be meant for other servers than the default {LOCAL_BROKER}: name the \
-                 brokers with -b"
-            );
-        }
-        self.checked_address().await
-    }
-
-    /// The address that was given, or else the default if a broker listens there, or else the other brokers of its cluster.
+    /// The address that was named, or else the default if a broker listens there, or else the other brokers of its cluster.
     pub(crate) async fn live_address(&self) -> Result<Option<String>> {
-        if self.given_address().is_some() || has_local_broker().await {
-            return Ok(Some(self.address()));
+        if self.named_address()?.is_some() || has_local_broker().await {
+            return self.address().map(Some);
         }
         let neighbours = open_neighbours().await;
         // An answer in plaintext is no reason to send a login to an address that the user has not named.
-        let may_have_login = self.file(None).is_some()
-            || self
-                .command_property
-                .iter()
-                .any(|property| property.contains("security.protocol"));
+        let may_have_login = self.file.is_some()
+            || (self.overrides.iter()).any(|property| property.contains("security.protocol"));
         if neighbours.is_empty() || may_have_login {
             return Ok(None);
         }
@@ -131,65 +194,27 @@ impl Connection {
         Ok(found)
     }
 
-    /// The file of client properties. `deprecated` is the value of an older name of `--command-config`.
-    pub(crate) fn file(&self, deprecated: Option<&PathBuf>) -> Option<PathBuf> {
-        let given = self.command_config.as_ref().or(deprecated).cloned();
-        given.or_else(|| variable(CONFIG_VARIABLE).map(PathBuf::from))
-    }
-
-    /// Reads the client properties. Call this only once, because the file may be a pipe.
-    pub(crate) fn properties(&self) -> Result<ClientProperties> {
-        Ok(client_properties(
-            [&self.file(None), &None],
-            &self.command_property,
-        )?)
-    }
-
-    /// Whether the client properties name other brokers than the local one.
-    fn has_other_servers(&self) -> bool {
-        let servers = self.servers_with(self.file(None).as_deref());
-        servers
-            .iter()
-            .any(|servers| ![LOCAL_BROKER, "localhost:9092"].contains(&servers.trim()))
-    }
-
-    /// Whether the client properties of the command line name any brokers, or are in a pipe, which may.
-    pub(super) fn may_name_servers(&self) -> bool {
-        let file = self.command_config.as_deref();
-        file.is_some_and(is_pipe) || !self.servers_with(file).is_empty()
-    }
-
-    /// For each key that names servers, its value in the options' properties, or else in `file`. A pipe is left unread, and a file that
-    /// cannot be read is reported when the properties are loaded.
-    fn servers_with(&self, file: Option<&Path>) -> Vec<String> {
-        let entries = file
-            .filter(|file| file.is_file())
-            .and_then(|file| read_properties_file(file).ok())
-            .unwrap_or_default();
-        let of_file = entries.iter().map(|entry| (&*entry.key, &*entry.written));
-        let of_options = self
-            .command_property
-            .iter()
-            .filter_map(|property| property.split_once('='));
-        let last_values = BTreeMap::from_iter(of_file.chain(of_options));
-        let servers = SERVER_KEYS.iter().filter_map(|key| last_values.get(key));
-        servers.map(|&servers| servers.to_owned()).collect()
-    }
-
-    pub(crate) async fn cluster(&self) -> Result<Cluster> {
-        self.cluster_with(&self.properties()?).await
-    }
-
-    pub(crate) async fn cluster_with(&self, properties: &ClientProperties) -> Result<Cluster> {
+    pub(crate) async fn cluster(&self, properties: &ClientProperties) -> Result<Cluster> {
         let address = self.checked_address().await?;
         Ok(Cluster::new(&address, properties, CLIENT_ID)?)
     }
 }
 
-/// Whether the file has content that can be read only once.
-fn is_pipe(file: &Path) -> bool {
-    let is_stream = |found: std::fs::Metadata| !found.is_file() && !found.is_dir();
-    file != Path::new("/dev/null") && file.metadata().is_ok_and(is_stream)
+/// What these client properties name, once the config `providers` have resolved their references.
+fn named_by(mut entries: Vec<Property>, providers: &[Property]) -> Result<Named> {
+    entries
+        .retain(|it| it.key == REGISTRY_KEY || SERVER_KEYS.iter().any(|(key, _)| it.key == *key));
+    entries.extend_from_slice(providers);
+    drop_overridden(&mut entries);
+    resolve_references(&mut entries, &|name| std::env::var(name).ok())?;
+    let get = |key: &str| {
+        let list = entries.iter().find(|it| it.key == key)?.value().trim();
+        (!list.is_empty()).then(|| Addresses(list.to_owned()))
+    };
+    Ok(Named {
+        servers: (SERVER_KEYS.iter()).find_map(|(key, endpoint)| Some((*endpoint, get(key)?))),
+        registry: get(REGISTRY_KEY),
+    })
 }
 
 fn variable(name: &str) -> Option<OsString> {
@@ -204,29 +229,4 @@ async fn has_local_broker() -> bool {
         tokio::time::sleep(PAUSE).await;
     }
     false
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::options::parse;
-
-    #[test]
-    fn other_servers_are_noticed_in_the_file_and_in_an_option() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, "bootstrap.servers = far:1\r\n").unwrap();
-        let file = file.path().display();
-        for (line, expected) in [
-            ("-F /dev/null", false),
-            ("-X bootstrap.servers=far:1", true),
-            (&format!("-F {file}"), true),
-            (
-                &format!("-F {file} -X bootstrap.servers=localhost:9092"),
-                false,
-            ),
-        ] {
-            let connection: Connection = parse(line).unwrap();
-            assert_eq!(connection.has_other_servers(), expected, "{line}");
-        }
-    }
 }

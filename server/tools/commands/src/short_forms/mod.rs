@@ -1,11 +1,12 @@
 //! The commands that a developer types first, such as `highwater produce orders` and `highwater topics list`.
 //!
 //! Each is a struct of arguments that implements [`ShortCommand`], and a row of [`SHORT_FORMS`]. Unlike Kafka's tools,
-//! whose code they share, they have a default address, say what they changed, and exit with 1 whenever they fail.
+//! whose code they share, they say what they changed, and fail for a group that does not exist.
 
 mod arguments;
 mod changes;
 mod connection;
+mod destination;
 mod list;
 mod local_cluster;
 mod tools;
@@ -20,7 +21,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 
 pub(crate) use self::arguments::{Hidden, OptionalTopic, RequiredTopic};
 pub(crate) use self::changes::Changes;
-pub(crate) use self::connection::Connection;
+pub(crate) use self::connection::{Connection, Target};
 pub use self::list::SHORT_FORMS;
 pub use self::tools::{add_default_connection, with_optional_address};
 use crate::error::warn;

@@ -1,16 +1,18 @@
 //! Under Highwater's own names, Kafka's tools connect as the short commands do.
 //!
-//! The tools keep Kafka's arguments. [`with_optional_address`] relaxes their definitions, and for a command line that
-//! names no server, [`add_default_connection`] writes out the options that it stands for. So the default address and the
-//! variables never meet a server that the user has named.
+//! The tools keep Kafka's arguments. [`with_optional_address`] relaxes their definitions, and
+//! [`add_default_connection`] writes out the options that the variables and the client properties stand for.
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use clap::{Arg, ArgMatches, Command};
+use highwater_cluster_client::admin::Endpoint;
 
-use super::connection::{ADDRESS_HELP, CONFIG_VARIABLE, Connection};
+use super::Style;
+use super::connection::{ADDRESS_HELP, Target};
+use super::destination::{Addresses, CONFIG_VARIABLE, Named};
 use crate::tool::is_tool;
 
 const SERVER: &str = "bootstrap_server";
@@ -35,8 +37,6 @@ const PROPERTIES: [&str; 4] = [
 const OFFLINE: [&str; 3] = ["version-mapping", "feature-dependencies", "validate_regex"];
 /// The tools that have something to show without any option. The others then print their help.
 const NEED_NO_OPTION: [&str; 3] = ["broker-api-versions", "get-offsets", "rebalance"];
-/// The one tool that takes its servers from the client properties too.
-const PRODUCER_PERF_TEST: &str = "producer-perf-test";
 
 /// Gives each tool among the subcommands of `program` the options `-b` and `-F`, and lets it do without an address.
 pub fn with_optional_address(program: Command) -> Command {
@@ -70,7 +70,7 @@ fn relaxed(command: Command) -> Command {
         CONFIG => {
             let help = option.get_help().map(ToString::to_string);
             let help = help.unwrap_or_default();
-            optional(option, 'F').help(format!("{help} [env, without -b: {CONFIG_VARIABLE}]"))
+            optional(option, 'F').help(format!("{help} [env: {CONFIG_VARIABLE}]"))
         }
         _ => option,
     });
@@ -83,8 +83,8 @@ fn relaxed(command: Command) -> Command {
     command.mut_subcommands(relaxed)
 }
 
-/// If `words` are the command line of a tool that connects, and name no server, adds the address and the properties
-/// file that a short command would use. `matches` are what `program` has made of `words`.
+/// If `words` are the command line of a tool that connects, adds the address and the properties file that they leave
+/// out. `matches` are what `program` has made of `words`.
 ///
 /// # Errors
 /// When no broker is at the default address, or the words or the client properties contradict the address.
@@ -93,53 +93,78 @@ pub fn add_default_connection(
     matches: &ArgMatches,
     words: &mut Vec<OsString>,
 ) -> Result<()> {
-    let Some((options, position)) = connecting(program, matches) else {
+    let Some((command, options, position)) = connecting(program, matches) else {
         return Ok(());
     };
-    let [has_server, has_controller] = [SERVER, CONTROLLER].map(|id| is_given(options, id));
+    // An id that the tool lacks, or has for something else, gives an error.
+    let [brokers, controllers] = [
+        (SERVER, Endpoint::Brokers),
+        (CONTROLLER, Endpoint::Controllers),
+    ]
+    .map(|(id, endpoint)| {
+        let list = options.try_get_one::<String>(id).ok()??;
+        Some((endpoint, Addresses(list.clone())))
+    });
     // The parser misses this when a subcommand stands between the two.
     ensure!(
-        !(has_server && has_controller),
+        brokers.is_none() || controllers.is_none(),
         "Option \"[bootstrap-server]\" can't be used with option \"[bootstrap-controller]\""
     );
-    if has_server || has_controller || is_offline(options) {
+    if is_offline(options) {
         return Ok(());
     }
-    // An id that the tool lacks, or has for something else, gives an error.
     let file = FILES
         .iter()
         .find_map(|id| options.try_get_one::<PathBuf>(id).ok()?);
     let properties = PROPERTIES
         .iter()
         .filter_map(|id| options.try_get_many::<String>(id).ok()?);
-    let connection = Connection::without_address(file, properties.flatten().cloned().collect());
-    if matches.subcommand_name() == Some(PRODUCER_PERF_TEST) && connection.may_name_servers() {
-        return Ok(());
-    }
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    let address = runtime.block_on(connection.undisputed_address())?;
-    let mut added: Vec<OsString> = vec!["--bootstrap-server".into(), address.into()];
-    if let (None, Some(of_variable)) = (file, connection.file(None)) {
+    let named = Named {
+        servers: brokers.or(controllers),
+        registry: None,
+    };
+    let target = Target::of(
+        Style::Kafka,
+        named,
+        file,
+        properties.flatten().cloned().collect(),
+    )?;
+    let mut added: Vec<OsString> = match target.sources.servers()? {
+        _ if target.sources.options.servers.is_some() => Vec::new(),
+        Some((Endpoint::Controllers, Addresses(list))) if has_option(command, CONTROLLER) => {
+            vec!["--bootstrap-controller".into(), list.into()]
+        }
+        _ => {
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()?;
+            let address = runtime.block_on(target.checked_address())?;
+            vec!["--bootstrap-server".into(), address.into()]
+        }
+    };
+    if let (None, Some(of_variable)) = (file, target.file) {
         added.extend(["--command-config".into(), of_variable.into_os_string()]);
     }
     words.splice(position..position, added);
     Ok(())
 }
 
-/// The options of the command or subcommand that has `--bootstrap-server`, and the position after its name.
-fn connecting<'a>(program: &Command, matches: &'a ArgMatches) -> Option<(&'a ArgMatches, usize)> {
+/// The command or subcommand that has `--bootstrap-server`, its options, and the position after its name.
+fn connecting<'a>(
+    program: &'a Command,
+    matches: &'a ArgMatches,
+) -> Option<(&'a Command, &'a ArgMatches, usize)> {
     let (mut command, mut options, mut position) = (program, matches, 1);
-    while !command
-        .get_arguments()
-        .any(|option| option.get_id() == SERVER)
-    {
+    while !has_option(command, SERVER) {
         let (name, inner) = options.subcommand()?;
         (command, options) = (command.find_subcommand(name)?, inner);
         position += 1;
     }
-    Some((options, position))
+    Some((command, options, position))
+}
+
+fn has_option(command: &Command, id: &str) -> bool {
+    command.get_arguments().any(|option| option.get_id() == id)
 }
 
 fn is_given(options: &ArgMatches, id: &str) -> bool {

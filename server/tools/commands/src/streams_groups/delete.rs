@@ -10,6 +10,7 @@ use kafka_protocol::ResponseError;
 use super::arguments::StreamsGroupsArguments;
 use super::group::Group;
 use super::{KIND, internal_topics};
+use crate::error::fail_at_end;
 use crate::group_admin::{self, print_error, report_deletions, wrapped};
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
 use crate::printable::cell;
@@ -23,7 +24,7 @@ pub(super) async fn run(
 ) -> Result<()> {
     let options = &arguments.options;
     // Check the type first, because DeleteGroups would also delete a group of another type.
-    let listed = group_admin::list(cluster, KIND, &[])
+    let listed = group_admin::list(cluster, KIND, &[], &options.group)
         .await
         .map_err(wrapped)?;
     let mut wanted = if options.all_groups {
@@ -91,10 +92,13 @@ fn check_empty(id: &str, state: Option<&str>) -> Result<(), KafkaError> {
             ResponseError::NonEmptyGroup,
             &format!("Streams group '{id}' is not EMPTY."),
         ),
-        None => KafkaError::of_client(
-            "IllegalArgumentException",
-            format!("Group '{id}' does not exist or is not a streams group."),
-        ),
+        None => KafkaError {
+            code: ResponseError::GroupIdNotFound.code(),
+            ..KafkaError::of_client(
+                "IllegalArgumentException",
+                format!("Group '{id}' does not exist or is not a streams group."),
+            )
+        },
     })
 }
 
@@ -113,6 +117,7 @@ async fn delete_topics(
     };
     let refusals = refusals.unwrap_or_else(of_all);
     for (topic, _) in &refusals {
+        fail_at_end();
         writeln!(out, "Failed to delete internal topic: {}", cell(topic))?;
     }
     Ok(refusals.into_iter().next().map(|(_, error)| error))

@@ -11,17 +11,16 @@ mod topology;
 use std::collections::BTreeSet;
 use std::io::Write;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 pub(crate) use arguments::StreamsGroupsArguments;
 use highwater_cluster_client::admin::{Cluster, EARLIEST, LATEST};
 
 use self::group::Group;
 use self::tables::Progress;
-use crate::error::Exit;
+use crate::error::fail_at_end;
 use crate::group_admin::position::{Position, whole_topics};
 use crate::group_admin::{
-    self, Action, Failure, GroupOptions, committed, is_failure, print_error, report_failure,
-    wrapped,
+    self, Action, Failure, GroupOptions, committed, print_remark, report_failure, wrapped,
 };
 use crate::printable::cell;
 use crate::short_forms::Style;
@@ -50,17 +49,8 @@ pub(super) async fn run(arguments: StreamsGroupsArguments, out: &mut dyn Write) 
         Action::ResetOffsets => reset::run(&arguments, &cluster, out).await,
         Action::DeleteOffsets => delete_offsets(options, &cluster, out).await,
     };
-    // Unlike Kafka's other group tools, the Streams tool exits with 1 after an error from the cluster.
-    let has_failed = result.as_ref().is_err_and(is_failure);
-    report_failure(KIND, result, out)?;
-    fail_if(has_failed)
-}
-
-fn fail_if(has_failed: bool) -> Result<()> {
-    if has_failed {
-        bail!(Exit(1));
-    }
-    Ok(())
+    // Unlike Kafka's other group tools, its Streams tool fails for a group that it cannot describe.
+    report_failure(KIND, result, false, out)
 }
 
 /// The groups named by `--group`, or all groups with `--all-groups`.
@@ -68,7 +58,7 @@ async fn wanted(options: &GroupOptions, cluster: &Cluster) -> Result<Vec<String>
     if !options.all_groups {
         return Ok(options.group.clone());
     }
-    let listed = group_admin::list(cluster, KIND, &[])
+    let listed = group_admin::list(cluster, KIND, &[], &[])
         .await
         .map_err(wrapped)?;
     Ok(listed.iter().map(|it| it.group_id.to_string()).collect())
@@ -80,17 +70,18 @@ pub(crate) async fn describe(
     cluster: &Cluster,
     out: &mut dyn Write,
 ) -> Result<()> {
-    let mut has_failed = false;
     for id in wanted(options, cluster).await? {
         let group = Group::describe(cluster, &id, with_topology).await?;
         if with_topology {
-            has_failed |= !topology::print(&group.described, out)?;
+            if !topology::print(&group.described, out)? {
+                fail_at_end();
+            }
         } else if options.state.is_some() {
             let id = cell(&id);
             match group.state() {
-                "Dead" => print_error(out, &format!("Streams group '{id}' does not exist."))?,
+                "Dead" => print_remark(out, &format!("Streams group '{id}' does not exist."))?,
                 "Empty" => {
-                    print_error(out, &format!("Streams group '{id}' has no active members."))?
+                    print_remark(out, &format!("Streams group '{id}' has no active members."))?
                 }
                 _ => {}
             }
@@ -105,7 +96,7 @@ pub(crate) async fn describe(
             write!(out, "{}", tables::offsets(&id, &rows, options.verbose))?;
         }
     }
-    fail_if(has_failed)
+    Ok(())
 }
 
 pub(crate) async fn position(cluster: &Cluster, id: &str) -> Result<Position> {

@@ -166,8 +166,13 @@ fn check_combinations(given: &Given, action: Action) -> Result<()> {
     if action == Create {
         given.exclude("replica-assignment", &["partitions", "replication-factor"])?;
     }
-    let reports = goes_with
+    let filters = [
+        "under-replicated-partitions",
+        "under-min-isr-partitions",
+        "at-min-isr-partitions",
+        "unavailable-partitions",
+    ];
+    filters
         .iter()
-        .filter(|(_, actions)| *actions == [Describe]);
-    given.at_most_one(&Vec::from_iter(reports.map(|(option, _)| *option)))
+        .try_for_each(|filter| given.exclude(filter, &["topics-with-overrides"]))
 }

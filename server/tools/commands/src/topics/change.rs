@@ -10,7 +10,7 @@ use highwater_cluster_client::admin::{
 
 use super::arguments::TopicsArguments;
 use super::create::parse_assignment;
-use super::selection::existing;
+use super::selection::to_change;
 use crate::short_forms::{Changes, Style};
 
 /// Adds partitions to the topics.
@@ -21,7 +21,7 @@ pub(super) async fn alter(
 ) -> Result<()> {
     let assignment = arguments.replica_assignment.as_deref().unwrap_or_default();
     let assignment = parse_assignment(assignment)?;
-    let topics = existing(arguments, cluster).await?;
+    let topics = to_change(arguments, cluster).await?;
     if topics.is_empty() {
         return Ok(());
     }
@@ -56,7 +56,7 @@ pub(super) async fn delete(
     cluster: &Cluster,
     out: &mut dyn Write,
 ) -> Result<()> {
-    let topics = existing(arguments, cluster).await?;
+    let topics = to_change(arguments, cluster).await?;
     if topics.is_empty() {
         return Ok(());
     }

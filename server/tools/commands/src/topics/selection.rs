@@ -3,9 +3,10 @@
 use anyhow::{Result, bail};
 use highwater_cluster::topic_name::is_internal;
 use highwater_cluster_client::admin::{Cluster, TopicListing};
+use highwater_subjects::TOPIC as SCHEMAS_TOPIC;
 
 use super::arguments::TopicsArguments;
-use crate::error::warn;
+use crate::error::{fail_at_end, warn};
 use crate::patterns::TopicPattern;
 use crate::short_forms::Style;
 
@@ -19,12 +20,39 @@ pub(super) async fn chosen(
     Ok(topics)
 }
 
-/// Like [`chosen`], but fails if `--topic` matches no topic, unless `--if-exists` is given.
+/// Like [`chosen`], but fails if `--topic` matches no topic or names one that is missing, unless `--if-exists` is given.
 pub(super) async fn existing(
     arguments: &TopicsArguments,
     cluster: &Cluster,
 ) -> Result<Vec<TopicListing>> {
-    let (topics, missing) = select(arguments, cluster.list_topics().await?)?;
+    existing_among(arguments, cluster.list_topics().await?)
+}
+
+/// Like [`existing`], but a topic that holds the cluster's own state or the schemas is selected only by its exact name.
+pub(super) async fn to_change(
+    arguments: &TopicsArguments,
+    cluster: &Cluster,
+) -> Result<Vec<TopicListing>> {
+    let pattern = TopicPattern::with_exact_names(arguments.topic.as_deref().unwrap_or_default())?;
+    let mut topics = cluster.list_topics().await?;
+    topics.retain(|TopicListing { name, .. }| {
+        let is_spared =
+            (is_internal(name) || name == SCHEMAS_TOPIC) && !pattern.names().contains(name);
+        if is_spared && pattern.matches(name) {
+            warn(&format!(
+                "Skipped the internal topic {name}, which only its exact name selects."
+            ));
+        }
+        !is_spared
+    });
+    existing_among(arguments, topics)
+}
+
+fn existing_among(
+    arguments: &TopicsArguments,
+    all: Vec<TopicListing>,
+) -> Result<Vec<TopicListing>> {
+    let (topics, missing) = select(arguments, all)?;
     match arguments.topic.as_deref() {
         Some("") if arguments.style == Style::Kafka => {}
         Some(topic) if topics.is_empty() && !arguments.if_exists => {
@@ -32,6 +60,9 @@ pub(super) async fn existing(
             bail!("Topic '{topic}' does not exist as expected{advice}")
         }
         _ => missing.iter().for_each(Missing::warn),
+    }
+    if !missing.is_empty() && !arguments.if_exists {
+        fail_at_end();
     }
     Ok(topics)
 }

@@ -108,23 +108,23 @@ pub(crate) struct Describe {
     topic: OptionalTopic,
 
     /// Show only partitions with a replica that is out of sync
-    #[arg(long, group = "report")]
+    #[arg(long, conflicts_with = "topics_with_overrides")]
     under_replicated_partitions: bool,
 
     /// Show only partitions without a live leader
-    #[arg(long, group = "report")]
+    #[arg(long, conflicts_with = "topics_with_overrides")]
     unavailable_partitions: bool,
 
     /// Show only partitions with fewer in-sync replicas than min.insync.replicas
-    #[arg(long, group = "report")]
+    #[arg(long, conflicts_with = "topics_with_overrides")]
     under_min_isr_partitions: bool,
 
     /// Show only partitions with exactly min.insync.replicas in-sync replicas
-    #[arg(long, group = "report")]
+    #[arg(long, conflicts_with = "topics_with_overrides")]
     at_min_isr_partitions: bool,
 
     /// Show only topics that override a default setting
-    #[arg(long, group = "report")]
+    #[arg(long)]
     topics_with_overrides: bool,
 
     /// Exclude internal topics such as __consumer_offsets
@@ -206,7 +206,7 @@ impl ShortCommand for Alter {
                 });
             bail!(
                 "`topics alter` only adds partitions. To change settings, run:\n  highwater configs --bootstrap-server {} --alter --topic {} --add-config {}",
-                shell_word(&self.connection.address()),
+                shell_word(&self.connection.target()?.address()?),
                 shell_word(&self.topic.name()),
                 shell_word(&Vec::from_iter(settings).join(","))
             );

@@ -5,13 +5,13 @@ use std::io::Write;
 use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster::topic_name::TRANSACTION_STATE_TOPIC;
-use highwater_cluster_client::admin::{Cluster, REQUEST_TIMEOUT_MS};
+use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS};
 use highwater_host::clock::now_ms;
 use kafka_protocol::messages::ListTransactionsRequest;
 use kafka_protocol::protocol::StrBytes;
 
 use super::failure::failed_to;
-use crate::error::warn;
+use crate::error::warn_and_fail;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order_by, partition_hash};
 use crate::lists::joined;
 use crate::table::Table;
@@ -39,14 +39,7 @@ impl List {
             .list_transactions(&request)
             .await
             .map_err(failed_to("list transactions"))?;
-        if let Some(outage) = cluster
-            .missing_coordinators(TRANSACTION_STATE_TOPIC, None)
-            .await?
-        {
-            warn(&format!(
-                "{outage} The transactions that are stored there have no coordinator, and are not listed."
-            ));
-        }
+        report_unlisted(cluster).await?;
         let mut table = Table::new(&listed);
         table.column("TransactionalId", |(_, state)| &state.transactional_id.0);
         table.column("Coordinator", |(coordinator, _)| coordinator);
@@ -54,6 +47,19 @@ impl List {
         table.column("TransactionState", |(_, state)| &state.transaction_state);
         Ok(table.print_with_tabs(out)?)
     }
+}
+
+/// Fails the command if the transactions that the brokers list are not all.
+pub(super) async fn report_unlisted(cluster: &Cluster) -> Result<(), KafkaError> {
+    if let Some(outage) = cluster
+        .missing_coordinators(TRANSACTION_STATE_TOPIC, None)
+        .await?
+    {
+        warn_and_fail(&format!(
+            "{outage} The transactions that are stored there have no coordinator, and are not listed."
+        ));
+    }
+    Ok(())
 }
 
 pub(super) async fn describe(cluster: &Cluster, id: &str, out: &mut dyn Write) -> Result<()> {

@@ -10,6 +10,7 @@ use highwater_host::clock::now_ms;
 use kafka_protocol::messages::describe_producers_response::ProducerState;
 use kafka_protocol::messages::{ListTransactionsRequest, ProducerId};
 
+use super::coordinator::report_unlisted;
 use super::failure::failed_to;
 use crate::table::Table;
 
@@ -143,6 +144,10 @@ async fn remove_coordinated(
                 open.remove(&(listed.producer_id, partition));
             }
         }
+    }
+    // A transaction without a coordinator only seems to hang.
+    if !open.is_empty() {
+        report_unlisted(cluster).await?;
     }
     Ok(())
 }

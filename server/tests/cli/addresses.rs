@@ -293,7 +293,7 @@ fn a_node_without_an_http_port_is_ready_only_with_its_registry() {
 }
 
 #[test]
-fn a_tool_without_an_address_uses_the_default_unless_its_login_is_for_other_brokers() {
+fn a_tool_without_an_address_uses_the_default_unless_its_properties_name_other_brokers() {
     if !is_on_machine(DEBIAN, "") {
         return;
     }
@@ -315,7 +315,10 @@ fn a_tool_without_an_address_uses_the_default_unless_its_login_is_for_other_brok
         printed(line).unwrap();
     }
     let file = dir.path().join("client.properties");
+    let _other = start("--port 19092 --topic trial", "");
     std::fs::write(&file, "bootstrap.servers=127.0.0.1:19092").unwrap();
-    let refusal = printed(&format!("topics --list -F {}", file.display())).unwrap_err();
-    assert!(refusal.contains("name the brokers with -b"), "{refusal}");
+    for list in ["topics --list", "topics list"] {
+        let listed = printed(&format!("{list} -F {}", file.display()));
+        assert_eq!(listed.unwrap(), "trial\n");
+    }
 }

@@ -2,7 +2,7 @@
 
 use highwater_test_cluster::{Coordinated, EmbeddedCluster, Requests, When};
 
-use super::child::RunToEnd as _;
+use super::child::{RunToEnd as _, Running};
 use super::process::{highwater, tool};
 use super::short_forms::Broker;
 
@@ -144,4 +144,33 @@ fn a_broker_that_does_not_answer_leaves_the_replicas_incomplete() {
     cluster.disconnect_requests(requests, When::Before).unwrap();
     assert_code(&cluster, "replicas", 1);
     cluster.clear_request_faults();
+}
+
+#[test]
+fn an_acknowledgement_that_comes_too_late_fails_the_share_consumer() {
+    let settings = [
+        ("group.share.min.record.lock.duration.ms", "1000"),
+        ("group.share.record.lock.duration.ms", "1000"),
+    ];
+    let cluster = EmbeddedCluster::start_with(1, &settings).unwrap();
+    cluster.create_topic("t", Some(1), None, &[]).unwrap();
+    let server = cluster.bootstrap_servers();
+    for line in [
+        "producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1",
+        "share-groups --group s --reset-offsets --topic t --to-earliest --execute",
+    ] {
+        tool(&server, line).unwrap();
+    }
+    let line = format!("console-share-consumer -b {server} --topic t --group s --max-messages 1");
+    let consume = || Running::spawn(&mut highwater(&Vec::from_iter(line.split(' '))));
+    cluster
+        .hold_requests(Requests::of("ShareAcknowledge"), When::Before)
+        .unwrap();
+    let mut late = consume();
+    cluster.wait_for_held_requests(1).unwrap();
+    // It gets the record once the lock of the first has expired.
+    consume().line();
+    cluster.release_requests(None).unwrap();
+    let output = late.output();
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
 }

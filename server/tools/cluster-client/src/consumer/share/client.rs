@@ -70,6 +70,8 @@ pub struct ShareConsumer {
     next_look_up: Option<Instant>,
     /// The last error that was warned of, so that the warning is not repeated.
     told: Option<KafkaError>,
+    /// Why a leader first refused an acknowledgement.
+    refusal: Option<KafkaError>,
 }
 
 impl ShareConsumer {
@@ -100,6 +102,7 @@ impl ShareConsumer {
             next_heartbeat: Some(Instant::now()),
             next_look_up: Some(Instant::now()),
             told: None,
+            refusal: None,
         })
     }
 
@@ -305,6 +308,7 @@ impl ShareConsumer {
         let partition = found.partition;
         if let Err(error) = &found.acknowledged {
             self.tell_unacknowledged(partition, error);
+            self.refusal.get_or_insert_with(|| error.clone());
         }
         let (bytes, acquired) = found.fetched?;
         let name = TopicPartition::new(self.topic.as_str(), partition.1);
@@ -346,7 +350,8 @@ impl ShareConsumer {
     /// Sends the last acknowledgements, releases all other records that were fetched, and leaves the group.
     ///
     /// # Errors
-    /// When a node returns a non-retriable error, or the coordinator or a leader does not answer in time.
+    /// When a leader has ever refused an acknowledgement, a node returns a non-retriable error, or the coordinator or a
+    /// leader does not answer in time.
     pub async fn close(mut self) -> Result<(), KafkaError> {
         let closing = async {
             let mut result = Ok(());
@@ -355,7 +360,8 @@ impl ShareConsumer {
                 result = result.and(self.settle(answer));
                 self.ask_leaders(BTreeSet::new());
             }
-            result.and(self.member.leave(&self.coordinators).await)
+            result.and(self.member.leave(&self.coordinators).await)?;
+            self.refusal.take().map_or(Ok(()), Err)
         };
         timeout(CLOSE_TIMEOUT, closing).await.unwrap_or_else(|_| {
             let text = "Timed out waiting for the brokers while closing";

@@ -38,6 +38,16 @@ fn broker_with_groups() -> Broker {
 }
 
 #[test]
+fn kafkas_tool_changes_only_the_topic_of_that_name_if_there_is_one() {
+    let broker = Broker::start("--topic pay.eu --topic pay-eu --topic x1 --topic x2");
+    broker.run("topics --alter --topic pay.eu --partitions 3");
+    let other = broker.run("topics describe pay-eu");
+    assert!(other.contains("PartitionCount: 1"), "{other}");
+    broker.run("topics --delete --topic pay.eu,x.");
+    assert_eq!(broker.run("topics list"), "pay-eu\n");
+}
+
+#[test]
 fn a_name_means_only_that_topic_and_each_change_is_named() {
     let broker = Broker::start("--topic pay.eu --topic pay-eu --topic x1 --topic x2");
     for (topics, expected) in [

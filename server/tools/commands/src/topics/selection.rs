@@ -1,7 +1,7 @@
 //! The topics that the options select.
 
 use anyhow::{Result, bail};
-use highwater_cluster::topic_name::is_internal;
+use highwater_cluster::topic_name::{is_internal, validate};
 use highwater_cluster_client::admin::{Cluster, TopicListing};
 use highwater_subjects::TOPIC as SCHEMAS_TOPIC;
 
@@ -71,10 +71,14 @@ fn select(
     arguments: &TopicsArguments,
     mut topics: Vec<TopicListing>,
 ) -> Result<(Vec<TopicListing>, Vec<Missing>)> {
-    let read = match arguments.style {
-        Style::Kafka => TopicPattern::new,
-        Style::Short => TopicPattern::with_exact_names,
+    let is_name = |text: &str| match arguments.style {
+        Style::Short => validate(text).is_ok(),
+        // Kafka's tool always reads a regular expression, and so deletes `pay-eu` along with `pay.eu`.
+        Style::Kafka => {
+            (arguments.delete || arguments.alter) && topics.iter().any(|topic| topic.name == text)
+        }
     };
+    let read = |raw| TopicPattern::with_exact_names(raw, is_name);
     let mut missing = Vec::new();
     if let Some(pattern) = arguments.topic.as_deref().map(read).transpose()? {
         for name in pattern.names() {

@@ -316,6 +316,29 @@ fn consume_fails_if_it_cannot_reach_that_end() {
 }
 
 #[test]
+fn an_applications_file_does_not_make_consume_take_the_records_of_its_group() {
+    let broker = Broker::start("--topic t");
+    broker.run_with("produce t", b"a\nb\nc\n");
+    std::fs::write(broker.dir.path().join("app"), "group.id=billing\n").unwrap();
+
+    let output = broker.try_with("consume t -e -F app", b"");
+    assert_eq!(output.stdout, b"a\nb\nc\n");
+    assert!(stderr(&output).contains("add -g billing"), "{output:?}");
+    assert_eq!(broker.run("consume t --last 1 -F app"), "c\n");
+    assert_eq!(broker.run("consume t -n 1 -g other -F app"), "a\n");
+
+    for (asked, next) in [
+        ("-g billing", "a\n"),
+        ("-X group.id=billing", "b\n"),
+        ("-o stored", "c\n"),
+    ] {
+        let output = broker.try_with(&format!("consume t -e -n 1 -F app {asked}"), b"");
+        assert_eq!(output.stdout, next.as_bytes(), "{asked}");
+        assert!(!stderr(&output).contains("add -g"), "{output:?}");
+    }
+}
+
+#[test]
 fn the_command_config_may_be_a_pipe() {
     let broker = Broker::start("--topic t --sasl a:secret");
     broker.run_with("produce t -F data/client.properties", b"a\n");

@@ -126,6 +126,13 @@ impl ClientProperties {
         self.entries.insert(0, Property::new(key, value));
     }
 
+    /// Forgets what the file says about a property. An option's value stays.
+    pub fn remove_from_file(&mut self, key: &str) {
+        for properties in [&mut self.entries, &mut self.given] {
+            properties.retain(|it| it.key != key || it.place.is_none());
+        }
+    }
+
     /// The value of a property, if it is set.
     pub fn get(&self, key: &str) -> Option<&str> {
         self.find(key).map(|property| property.value().trim())

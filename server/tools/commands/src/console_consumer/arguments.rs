@@ -10,6 +10,7 @@ use highwater_cluster_client::consumer::{Start, Subscription};
 use super::formatter::Formatter;
 use super::offset;
 use super::options::{ConsoleOptions, deprecations};
+use crate::error::warn;
 use crate::options::Given;
 use crate::patterns::included_topics;
 
@@ -89,20 +90,32 @@ impl ConsoleConsumerArguments {
 
     /// Validates the options and builds the plan.
     pub(super) fn plan(&self) -> Result<Plan> {
-        self.plan_with_default("latest")
+        self.plan_with_default("latest", self.common.properties(&self.more.consumer_config))
     }
 
-    /// As [`plan`](Self::plan), but reading begins at the earliest offset unless something else is asked for.
+    /// As [`plan`](Self::plan), but reading begins at the earliest offset unless something else is asked for, and the
+    /// group of a properties file counts only for its stored offsets. The file may be that of an application, which
+    /// would never get the records that this tool commits.
     pub(super) fn plan_from(&mut self, start: Option<offset::Start>) -> Result<Plan> {
+        let mut properties = self.common.properties(&self.more.consumer_config)?;
+        if start != Some(offset::Start::Stored) && properties.get("group.id").is_some() {
+            let group = properties.shown("group.id").to_owned();
+            properties.remove_from_file("group.id");
+            if self.common.group.is_none() && properties.get("group.id").is_none() {
+                warn(&format!(
+                    "Reading without a group. To join the file's group and commit its offsets, add -g {group}."
+                ));
+            }
+        }
         let Some(offset::Start::At(offset)) = start else {
-            return self.plan_with_default("earliest");
+            return self.plan_with_default("earliest", Ok(properties));
         };
         // An offset beyond the end must not lead back to the beginning.
         self.offset = self.partition.map(|_| offset.to_string());
-        self.plan_with_default("latest")
+        self.plan_with_default("latest", Ok(properties))
     }
 
-    fn plan_with_default(&self, reset: &str) -> Result<Plan> {
+    fn plan_with_default(&self, reset: &str, given: Result<ClientProperties>) -> Result<Plan> {
         if self.more.enable_systest_events {
             bail!("--enable-systest-events is not supported.");
         }
@@ -125,7 +138,7 @@ impl ConsoleConsumerArguments {
             _ => reset,
         };
         // The errors of the subscription come first, as in Kafka.
-        let properties = self.properties();
+        let properties = given.and_then(|it| self.properties(it));
         let chosen = (properties.as_ref().ok()).and_then(|it| it.get("auto.offset.reset"));
         let (is_reset_chosen, is_overruled) =
             (chosen.is_some(), chosen.is_some_and(|it| it != reset));
@@ -169,8 +182,8 @@ impl ConsoleConsumerArguments {
         }
     }
 
-    fn properties(&self) -> Result<ClientProperties> {
-        let mut properties = self.common.properties(&self.more.consumer_config)?;
+    fn properties(&self, given: ClientProperties) -> Result<ClientProperties> {
+        let mut properties = self.common.with_group(given)?;
         if properties.get("group.id").is_some() && self.partition.is_some() {
             bail!("Options group and partition cannot be specified together.");
         }

@@ -119,14 +119,18 @@ impl ConsoleOptions {
             .map(Duration::from_millis)
     }
 
-    /// The client's properties, with the group. `old_config` is the file under the old name of `--command-config`.
+    /// The client's properties. `old_config` is the file under the old name of `--command-config`.
     pub(super) fn properties(&self, old_config: &Option<PathBuf>) -> Result<ClientProperties> {
         let files = [&self.command_config, old_config];
         let options = self
             .command_property
             .iter()
             .chain(&self.more.consumer_property);
-        let mut properties = client_properties(files, options)?;
+        Ok(client_properties(files, options)?)
+    }
+
+    /// Adds the group of `--group`. Fails if the properties name another.
+    pub(super) fn with_group(&self, mut properties: ClientProperties) -> Result<ClientProperties> {
         let mut groups: BTreeSet<String> = self.group.iter().cloned().collect();
         groups.extend(properties.given("group.id").map(str::to_owned));
         if groups.len() > 1 {

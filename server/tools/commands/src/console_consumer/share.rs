@@ -66,7 +66,7 @@ pub(crate) async fn run(
         "At most one of --reject and --release may be specified."
     );
     write!(out, "{}", deprecations(&arguments.given, "consumer-config"))?;
-    let mut properties = options.properties(&arguments.consumer_config)?;
+    let mut properties = options.with_group(options.properties(&arguments.consumer_config)?)?;
     properties.set_default("group.id", NAME);
     if options.has_limit() {
         // Otherwise the rest of a batch would be acquired but not printed, and would use up a delivery attempt.

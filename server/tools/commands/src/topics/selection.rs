@@ -33,7 +33,8 @@ pub(super) async fn to_change(
     arguments: &TopicsArguments,
     cluster: &Cluster,
 ) -> Result<Vec<TopicListing>> {
-    let pattern = TopicPattern::with_exact_names(arguments.topic.as_deref().unwrap_or_default())?;
+    let raw = arguments.topic.as_deref().unwrap_or_default();
+    let pattern = TopicPattern::with_exact_names(raw, |text| validate(text).is_ok())?;
     let mut topics = cluster.list_topics().await?;
     topics.retain(|TopicListing { name, .. }| {
         let is_spared =

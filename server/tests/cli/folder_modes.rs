@@ -110,4 +110,6 @@ fn the_folders_of_a_local_clusters_nodes_are_closed_to_others() {
     assert!(cluster.lines().any(|it| it.contains("Ctrl-C stops all")));
     cluster.stop();
     assert_closed_to_others(site.dir.path(), &["broker-1", "controller-101"]);
+    // It has the passwords among the overrides.
+    assert_eq!(mode(site.dir.path().join("broker-1.properties")), 0o600);
 }

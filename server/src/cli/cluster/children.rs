@@ -12,7 +12,6 @@ use tokio::sync::mpsc;
 
 use super::output::print_line;
 use super::plan::NodePlan;
-use super::write_file;
 use crate::cli::log_events::LogEvent;
 use crate::cli::ready::STOPPING_LINE;
 use crate::cli::secure;
@@ -88,7 +87,8 @@ impl Node {
             let _ = events.send(NodeEvent::Exited { id, status }).await;
         });
         let pid_file = plan.properties_file.with_extension("pid");
-        write_file(&pid_file, &format!("{pid}\n"))?;
+        std::fs::write(&pid_file, format!("{pid}\n"))
+            .with_context(|| format!("cannot write {}", pid_file.display()))?;
         Ok(Node {
             pid,
             pid_file,

@@ -76,10 +76,8 @@ async fn run(options: &Options, data_dir: &Path) -> anyhow::Result<ExitCode> {
     last_run.write(data_dir)?;
     secured.as_ref().map(Secured::write_files).transpose()?;
     for node in &nodes {
-        match secured {
-            Some(_) => secure::write(&node.properties_file, &node.properties, Mode::Owner)?,
-            None => write_file(&node.properties_file, &node.properties)?,
-        }
+        // An `--override` can be a password too.
+        secure::write(&node.properties_file, &node.properties, Mode::Owner)?;
     }
 
     let settling = Settling::new(&plan, &nodes[0], secured.as_ref(), last_run, this_run);
@@ -200,8 +198,4 @@ fn check_ports(ports: impl Iterator<Item = u16>, flag: &str) -> anyhow::Result<(
             .with_context(|| format!("port {port} cannot be used (choose others with {flag})"))?;
     }
     Ok(())
-}
-
-fn write_file(file: &Path, text: &str) -> anyhow::Result<()> {
-    std::fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
 }

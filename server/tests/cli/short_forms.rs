@@ -327,6 +327,12 @@ fn an_applications_file_does_not_make_consume_take_the_records_of_its_group() {
     assert_eq!(broker.run("consume t --last 1 -F app"), "c\n");
     assert_eq!(broker.run("consume t -n 1 -g other -F app"), "a\n");
 
+    let tailing = "group.id=billing\nauto.offset.reset=latest\n";
+    std::fs::write(broker.dir.path().join("tailing"), tailing).unwrap();
+    assert_eq!(broker.run("consume t -e -F tailing"), "a\nb\nc\n");
+    let asked = "consume t -e -F tailing -X auto.offset.reset=latest";
+    assert_eq!(broker.run(asked), "");
+
     for (asked, next) in [
         ("-g billing", "a\n"),
         ("-X group.id=billing", "b\n"),

@@ -210,6 +210,8 @@ fn offsets_and_templates_are_those_of_kcat() {
     let printed = broker.run(r"consume t -e -p 1 -o 2 -f %t%p@%o~%T~%k%K~%s%S~%h%%\x41\n");
     assert_eq!(printed, "t1@2 7 k1 -1 a=1,b=NULL%A\n");
     broker.assert_says("consume t -e -p 0 -o 9", "", 0, &["outside t-0"]);
+    let tail = broker.try_with("consume t -o 9 --timeout-ms 2000", b"");
+    assert_eq!(tail.stdout, b"");
     broker.assert_fails("consume t -o 1 -g g", "groups reset");
     broker.assert_fails("consume t -f %v", "after %");
 }
@@ -228,6 +230,48 @@ fn a_deleted_offset_means_the_start_unless_a_reset_policy_is_set() {
     for (reset, expected) in [("earliest", "2\n"), ("latest", "")] {
         let printed = broker.run(&format!("{line} -X auto.offset.reset={reset}"));
         assert_eq!(printed, expected, "{reset}");
+    }
+}
+
+#[test]
+fn a_reader_that_a_deletion_overtakes_says_so_and_prints_what_is_left() {
+    let cluster = EmbeddedCluster::start(1).unwrap();
+    let server = cluster.bootstrap_servers();
+    for (topic, start) in [("a", "-o beginning"), ("b", "-o 1"), ("c", "-o 1 -p 0")] {
+        let dir = tempfile::tempdir().unwrap();
+        let (input, offsets) = (dir.path().join("input"), dir.path().join("offsets"));
+        let kept = json!({"partitions": [{"topic": topic, "partition": 0, "offset": 2}]});
+        std::fs::write(&input, "0\n1\n2\n").unwrap();
+        std::fs::write(&offsets, kept.to_string()).unwrap();
+        cluster.create_topic(topic, Some(1), None, &[]).unwrap();
+        let command = |line: &str| {
+            let mut command = highwater(&Vec::from_iter(line.split(' ')));
+            command.args(["-b", &server]);
+            command
+        };
+        let produced = command(&format!("produce {topic}"))
+            .arg("-f")
+            .arg(&input)
+            .run_to_end();
+        assert!(produced.status.success(), "{produced:?}");
+
+        let fetch = Requests::of("Fetch").topic(topic);
+        cluster.hold_requests(fetch, When::Before).unwrap();
+        let output = std::thread::scope(|scope| {
+            let reader =
+                scope.spawn(|| command(&format!("consume {topic} -e {start}")).run_to_end());
+            cluster.wait_for_held_requests(1).unwrap();
+            let mut delete = command("delete-records");
+            let deleted = delete.arg("--offset-json-file").arg(&offsets).run_to_end();
+            cluster.clear_request_faults();
+            assert!(deleted.status.success(), "{deleted:?}");
+            reader.join().unwrap()
+        });
+        assert_eq!(output.stdout, b"2\n", "{start}");
+        assert!(
+            stderr(&output).contains("continuing at its start"),
+            "{output:?}"
+        );
     }
 }
 

@@ -28,7 +28,7 @@ pub struct Bounds {
     pub starts: Offsets,
     pub ends: Offsets,
     /// The ends that a `read_uncommitted` consumer would have.
-    high_watermarks: Offsets,
+    pub high_watermarks: Offsets,
 }
 
 impl Bounds {

@@ -21,6 +21,7 @@ use super::protocol::Protocol;
 use super::subscription::{Received, Subscription};
 use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition};
 use crate::outage::{Wait, WaitKind};
+use crate::warnings::warn;
 
 /// How often the metadata is checked for new topics and partitions.
 pub(super) const METADATA_INTERVAL: Duration = Duration::from_secs(5);
@@ -369,9 +370,15 @@ impl Consumer {
                         }));
                 }
                 Err(error) if error.is(ResponseError::OffsetOutOfRange) => {
-                    if self.config.reset == Reset::None {
-                        return Err(no_offset(&[found.partition]));
-                    }
+                    let place = match self.config.reset {
+                        Reset::None => return Err(no_offset(&[found.partition])),
+                        Reset::Earliest => "start",
+                        Reset::Latest => "end",
+                    };
+                    warn(&format!(
+                        "The log of {} does not have offset {}; continuing at its {place}.",
+                        found.partition, found.offset
+                    ));
                     position.fetch = None;
                     if self.ends.is_some() {
                         // The topic may have been recreated, which the lookup of the leader detects.

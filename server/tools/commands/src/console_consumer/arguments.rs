@@ -96,23 +96,20 @@ impl ConsoleConsumerArguments {
     /// As [`plan`](Self::plan), but reading begins at the earliest offset unless something else is asked for, and the
     /// group of a properties file counts only for its stored offsets. The file may be that of an application, which
     /// would never get the records that this tool commits.
-    pub(super) fn plan_from(&mut self, start: Option<offset::Start>) -> Result<Plan> {
+    pub(super) fn plan_from(&self, start: Option<offset::Start>) -> Result<Plan> {
         let mut properties = self.common.properties(&self.more.consumer_config)?;
         if start != Some(offset::Start::Stored) && properties.get("group.id").is_some() {
             let group = properties.shown("group.id").to_owned();
             properties.remove_from_file("group.id");
             if self.common.group.is_none() && properties.get("group.id").is_none() {
+                // It says where that group begins: with `latest`, `-e` would print nothing.
+                properties.remove_from_file("auto.offset.reset");
                 warn(&format!(
                     "Reading without a group. To join the file's group and commit its offsets, add -g {group}."
                 ));
             }
         }
-        let Some(offset::Start::At(offset)) = start else {
-            return self.plan_with_default("earliest", Ok(properties));
-        };
-        // An offset beyond the end must not lead back to the beginning.
-        self.offset = self.partition.map(|_| offset.to_string());
-        self.plan_with_default("latest", Ok(properties))
+        self.plan_with_default("earliest", Ok(properties))
     }
 
     fn plan_with_default(&self, reset: &str, given: Result<ClientProperties>) -> Result<Plan> {

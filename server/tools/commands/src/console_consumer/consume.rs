@@ -80,7 +80,7 @@ pub(crate) struct ConsumeArguments {
 }
 
 pub(crate) async fn run(
-    mut console: ConsoleConsumerArguments,
+    console: ConsoleConsumerArguments,
     arguments: ConsumeArguments,
     out: &mut dyn Write,
 ) -> Result<()> {

@@ -64,8 +64,8 @@ pub(super) fn range(offsets: &[Offset]) -> Result<(Option<Start>, Option<i64>)> 
 }
 
 impl Start {
-    /// The first offset to read in each partition. Warns if some partitions lack the chosen one. An offset before
-    /// the start means the start, unless the user has set `auto.offset.reset`.
+    /// The first offset to read in each partition. Warns if some partitions lack the chosen one. An offset outside
+    /// the log means its nearer end, unless the user has set `auto.offset.reset`.
     pub(super) fn within(self, bounds: &Bounds, is_reset_chosen: bool) -> Offsets {
         let (mut offsets, mut outside) = (Offsets::new(), Vec::new());
         for ((partition, &start), &end) in bounds.starts.iter().zip(bounds.ends.values()) {
@@ -79,15 +79,15 @@ impl Start {
                     "{partition}, which starts at {start} and ends at {end}"
                 ));
             }
-            // An offset beyond the end may be in an open transaction. If it is not, the consumer resets it.
-            offsets.insert(
-                partition.clone(),
-                if is_reset_chosen {
-                    offset
-                } else {
-                    offset.max(start)
-                },
-            );
+            let first = if is_reset_chosen {
+                offset
+            } else if offset > end.max(bounds.high_watermarks[partition]) {
+                // Not in an open transaction either, so the consumer would go back to the start.
+                end
+            } else {
+                offset.max(start)
+            };
+            offsets.insert(partition.clone(), first);
         }
         match &outside[..] {
             [] => {}

@@ -145,7 +145,6 @@ impl ClusterImage {
                 self.delegation_tokens.remove_mut(&record.token_id);
                 delta.credentials_changed = true;
             }
-            MetadataRecord::Inert(record) => match record.0 {},
             MetadataRecord::NoOp(_)
             | MetadataRecord::BeginTransaction(_)
             | MetadataRecord::EndTransaction(_)

@@ -27,19 +27,12 @@ pub type CreatePartitionsResult = (String, Result<(), ClusterError>);
 /// Decides a CreatePartitions request. Returns the records of the new partitions, and a result for
 /// each topic: first those that were named twice, then the others in the request's order. An error
 /// refuses the whole request.
-pub fn create_partitions(
-    image: &ClusterImage,
-    topics: &[MorePartitions],
-) -> Result<(Vec<MetadataRecord>, Vec<CreatePartitionsResult>), ClusterError> {
-    create_partitions_within(image, topics, &mut |_| true)
-}
-
-/// Like [`create_partitions`], but refuses a topic whose new partitions the client's quota,
-/// `admit`, does not allow.
+///
+/// A topic is refused if the client's quota, `admit`, does not allow its new partitions.
 ///
 /// # Errors
 /// When the request needs more records than one batch may have.
-pub fn create_partitions_within(
+pub fn create_partitions(
     image: &ClusterImage,
     topics: &[MorePartitions],
     admit: AdmitPartitions<'_>,

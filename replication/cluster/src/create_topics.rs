@@ -57,22 +57,12 @@ pub type CreateTopicResult = (String, Result<CreatedTopic, ClusterError>);
 /// refuses the whole request.
 ///
 /// `new_id` supplies the id of each topic; with the same ids, the records are the same.
-pub fn create_topics(
-    image: &ClusterImage,
-    topics: &[NewTopic],
-    defaults: TopicDefaults,
-    rules: &dyn ConfigRules,
-    new_id: &mut dyn FnMut() -> TopicId,
-) -> Result<(Vec<MetadataRecord>, Vec<CreateTopicResult>), ClusterError> {
-    create_topics_within(image, topics, defaults, rules, new_id, &mut |_| true)
-}
-
-/// Like [`create_topics`], but refuses a topic whose partitions the client's quota, `admit`, does
-/// not allow.
+///
+/// A topic is refused if the client's quota, `admit`, does not allow its partitions.
 ///
 /// # Errors
 /// When the request has more partitions, or needs more records, than one batch may have.
-pub fn create_topics_within(
+pub fn create_topics(
     image: &ClusterImage,
     topics: &[NewTopic],
     defaults: TopicDefaults,

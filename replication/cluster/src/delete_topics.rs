@@ -29,19 +29,12 @@ pub struct DeleteTopicResult {
 
 /// Decides a DeleteTopics request. Returns the records of the topics that can be deleted, and the
 /// results. An error refuses the whole request.
-pub fn delete_topics(
-    image: &ClusterImage,
-    topics: &[TopicToDelete],
-) -> Result<(Vec<MetadataRecord>, Vec<DeleteTopicResult>), ClusterError> {
-    delete_topics_within(image, topics, &mut |_| true)
-}
-
-/// Like [`delete_topics`], but refuses a topic whose partitions the client's quota, `admit`, does
-/// not allow.
+///
+/// A topic is refused if the client's quota, `admit`, does not allow its partitions.
 ///
 /// # Errors
 /// When the request needs more records than one batch may have.
-pub fn delete_topics_within(
+pub fn delete_topics(
     image: &ClusterImage,
     topics: &[TopicToDelete],
     admit: AdmitPartitions<'_>,

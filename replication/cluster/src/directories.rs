@@ -22,9 +22,6 @@ pub struct ReplicaLocation {
     pub is_only_directory: bool,
 }
 
-/// Another name of [`ReplicaLocation`].
-pub type ReplicaPlace = ReplicaLocation;
-
 /// The directory id that `broker` has to report for its replica of `partition`; `None` when no
 /// report is needed.
 ///

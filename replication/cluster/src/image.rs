@@ -23,7 +23,7 @@
 //! | 45 | `PartitionChange` ISR {3, 1} | leader epoch 0, partition epoch 2 |
 //! | 46 | `PartitionChange` leader 1 | leader epoch 1, partition epoch 3 |
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -32,7 +32,6 @@ use rpds::{HashTrieMapSync, RedBlackTreeMapSync};
 use uuid::Uuid;
 
 use super::acls::Acls;
-use super::inert::InertKind;
 use super::load::Loads;
 use super::quotas::ClientQuotas;
 use super::records::{DelegationTokenRecord, Endpoint, FeatureRange, UserScramCredentialRecord};
@@ -448,25 +447,6 @@ impl ClusterImage {
 
     pub fn delegation_tokens(&self) -> impl Iterator<Item = &DelegationTokenRecord> {
         self.delegation_tokens.values()
-    }
-
-    /// Which of ACLs, client quotas, SCRAM credentials and delegation tokens the image has, so that
-    /// a node that does not enforce them can warn.
-    pub fn inert_kinds(&self) -> BTreeSet<InertKind> {
-        let kinds = [
-            (InertKind::AccessControlEntry, self.acls.is_empty()),
-            (InertKind::ClientQuota, self.client_quotas.is_empty()),
-            (
-                InertKind::UserScramCredential,
-                self.scram_credentials.is_empty(),
-            ),
-            (
-                InertKind::DelegationToken,
-                self.delegation_tokens.is_empty(),
-            ),
-        ];
-        let present = kinds.into_iter().filter(|(_, is_empty)| !is_empty);
-        present.map(|(kind, _)| kind).collect()
     }
 }
 

@@ -2,8 +2,7 @@
 //! otherwise has deleted those offsets, or is empty and starts within the last hole.
 //!
 //! The [report](crate::log_ends) of a log with a hole understates its end, so that a whole log wins.
-//! Beside each report, a broker therefore says which part of the log is intact. That is a tagged
-//! field of its own, which earlier releases neither send nor read.
+//! The report therefore also says which part of the log is intact.
 //!
 //! # Example
 //!
@@ -16,14 +15,14 @@ use std::ops::Range;
 
 use highwater_types::primitives::{ReadError, Reader};
 
-use super::log_ends::{LogEnd, LogEndReport, decode_end, encode_end};
+use super::log_ends::{LogEnd, decode_end, encode_end};
 
 const UNKNOWN: i64 = -1;
 
 /// The part of a reported log that lacks nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Intact {
-    /// The broker does not say, or has no such part with which it could lead.
+    /// The broker has no such part with which it could lead.
     Unknown,
     /// The log has no hole.
     Whole { log_start_offset: i64 },
@@ -57,50 +56,28 @@ impl Intact {
         let later = end.epochs.iter().filter(|(epoch, _)| *epoch > known);
         later.map(|&(_, at)| at.max(last.end)).fold(start, i64::min)
     }
-}
 
-/// Encodes the intact parts of a heartbeat's logs, which are in the order of its reports.
-pub fn encode_intact(parts: &[Intact]) -> Vec<u8> {
-    let mut out = Vec::new();
-    for part in parts {
-        let (from, end) = match part {
-            Intact::Unknown => (UNKNOWN, None),
-            Intact::Whole { log_start_offset } => (*log_start_offset, None),
-            Intact::BehindHoles { last, end } => (last.end, Some(end)),
+    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+        let (from, end) = match self {
+            Self::Unknown => (UNKNOWN, None),
+            Self::Whole { log_start_offset } => (*log_start_offset, None),
+            Self::BehindHoles { last, end } => (last.end, Some(end)),
         };
         out.extend(from.to_be_bytes());
-        encode_end(end, &mut out);
-        if let Intact::BehindHoles { last, .. } = part {
+        encode_end(end, out);
+        if let Self::BehindHoles { last, .. } = self {
             out.extend(last.start.to_be_bytes());
         }
     }
-    out
-}
 
-/// Pairs each of `reports` with its intact part from `bytes`, which are empty if the broker has sent none.
-pub fn decode_intact(
-    reports: Vec<LogEndReport>,
-    bytes: &[u8],
-) -> Result<Vec<(LogEndReport, Intact)>, ReadError> {
-    if bytes.is_empty() {
-        return Ok(without_intact(reports));
-    }
-    let mut reader = Reader::new(bytes);
-    let pair = |report| {
-        let part = match (reader.int64()?, decode_end(&mut reader)?) {
-            (..=UNKNOWN, None) => Intact::Unknown,
-            (log_start_offset, None) => Intact::Whole { log_start_offset },
-            (from, Some(end)) => Intact::BehindHoles {
+    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
+        Ok(match (reader.int64()?, decode_end(reader)?) {
+            (..=UNKNOWN, None) => Self::Unknown,
+            (log_start_offset, None) => Self::Whole { log_start_offset },
+            (from, Some(end)) => Self::BehindHoles {
                 last: reader.int64()?..from,
                 end,
             },
-        };
-        Ok((report, part))
-    };
-    reports.into_iter().map(pair).collect()
-}
-
-/// Pairs each of `reports` with [`Intact::Unknown`].
-pub fn without_intact(reports: Vec<LogEndReport>) -> Vec<(LogEndReport, Intact)> {
-    Vec::from_iter(reports.into_iter().map(|report| (report, Intact::Unknown)))
+        })
+    }
 }

@@ -65,7 +65,6 @@ pub mod features;
 pub mod full_disks;
 pub mod heartbeat;
 pub mod image;
-pub mod inert;
 #[doc(hidden)]
 pub mod intact;
 pub mod liveness;
@@ -114,7 +113,5 @@ pub use image::{
 };
 pub use partition_change::Election;
 pub use records::MetadataRecord;
-pub use spread::spread_replicas;
-#[doc(hidden)]
 pub use spread::spread_topics;
 pub use topic_rules::{ReplicationDefaults, TopicRules};

@@ -6,11 +6,10 @@ use highwater_types::{LeaderEpoch, PartitionEpoch, TopicId};
 use uuid::Uuid;
 
 use super::image::BrokerRegistration;
+use super::intact::Intact;
 use super::records::FeatureRange;
 use highwater_types::primitives::{ReadError, Reader};
 
-/// The tagged field of BrokerHeartbeat that carries the reports; far above the tags that Kafka assigns.
-pub const LOG_ENDS_TAG: i32 = 0x4858;
 /// The most reports that one heartbeat carries.
 pub const MAX_REPORTS: usize = 2000;
 /// The most leader epochs that one report carries.
@@ -70,18 +69,21 @@ pub struct LogEndReport {
     pub partition_epoch: PartitionEpoch,
     /// `None` when the log is missing or could not be opened.
     pub end: Option<LogEnd>,
+    pub intact: Intact,
 }
 
-/// Encodes `reports` as the value of the tagged field [`LOG_ENDS_TAG`].
-pub fn encode_reports(reports: &[LogEndReport]) -> Vec<u8> {
-    let mut out = Vec::new();
+/// Encodes `reports` as the values of two tagged fields of a heartbeat: the log ends, and the intact parts in the same
+/// order.
+pub fn encode_reports(reports: &[LogEndReport]) -> (Vec<u8>, Vec<u8>) {
+    let (mut ends, mut intact) = (Vec::new(), Vec::new());
     for report in reports {
-        out.extend(report.topic_id.0.as_bytes());
-        out.extend(report.partition.to_be_bytes());
-        out.extend(report.partition_epoch.0.to_be_bytes());
-        encode_end(report.end.as_ref(), &mut out);
+        ends.extend(report.topic_id.0.as_bytes());
+        ends.extend(report.partition.to_be_bytes());
+        ends.extend(report.partition_epoch.0.to_be_bytes());
+        encode_end(report.end.as_ref(), &mut ends);
+        report.intact.encode(&mut intact);
     }
-    out
+    (ends, intact)
 }
 
 /// Appends the log end of one report to `out`.
@@ -99,9 +101,9 @@ pub(super) fn encode_end(end: Option<&LogEnd>, out: &mut Vec<u8>) {
     }
 }
 
-/// Reads the value of [`LOG_ENDS_TAG`], up to [`MAX_REPORTS`].
-pub fn decode_reports(bytes: &[u8]) -> Result<Vec<LogEndReport>, ReadError> {
-    let mut reader = Reader::new(bytes);
+/// Reads what [`encode_reports`] gave, up to [`MAX_REPORTS`].
+pub fn decode_reports(ends: &[u8], intact: &[u8]) -> Result<Vec<LogEndReport>, ReadError> {
+    let (mut reader, mut intact) = (Reader::new(ends), Reader::new(intact));
     let mut reports = Vec::new();
     while !reader.remaining().is_empty() && reports.len() < MAX_REPORTS {
         reports.push(LogEndReport {
@@ -109,6 +111,7 @@ pub fn decode_reports(bytes: &[u8]) -> Result<Vec<LogEndReport>, ReadError> {
             partition: reader.int32()?,
             partition_epoch: PartitionEpoch(reader.int32()?),
             end: decode_end(&mut reader)?,
+            intact: Intact::decode(&mut intact)?,
         });
     }
     Ok(reports)

@@ -17,19 +17,10 @@ const FIRST_BLOCKS: u32 = (1 << 30) / PRODUCER_ID_BLOCK_SIZE as u32;
 
 /// Decides an AllocateProducerIds request: returns the record that reserves the next block of
 /// producer ids for a broker, and that block.
+///
+/// The first block of a cluster, and the first after a [rebuild](rebuilds), skips a `random` number of blocks. Producers
+/// may still use ids from an earlier cluster at the same address, or from an earlier restore of the same backup.
 pub fn allocate_producer_ids(
-    image: &ClusterImage,
-    broker_id: BrokerId,
-    broker_epoch: BrokerEpoch,
-) -> Result<(Vec<MetadataRecord>, Range<i64>), ClusterError> {
-    allocate_producer_ids_with(image, broker_id, broker_epoch, || 0)
-}
-
-/// As [`allocate_producer_ids`], but the first block of a cluster, and the first after a [rebuild](rebuilds), skips a
-/// `random` number of blocks. Producers may still use ids from an earlier cluster at the same address, or from an earlier
-/// restore of the same backup.
-#[doc(hidden)]
-pub fn allocate_producer_ids_with(
     image: &ClusterImage,
     broker_id: BrokerId,
     broker_epoch: BrokerEpoch,

@@ -10,7 +10,6 @@ use uuid::Uuid;
 
 pub use super::codec::RecordError;
 use super::codec::{Field, Reader, write_tagged_fields, write_unsigned_varint};
-use super::inert::InertRecord;
 use super::record_struct::record_struct;
 pub use security::*;
 
@@ -29,8 +28,6 @@ pub(crate) const FENCE: i8 = 1;
 pub(crate) const UNFENCE: i8 = -1;
 /// `BrokerRegistrationChangeRecord::in_controlled_shutdown` when a controlled shutdown begins.
 pub(crate) const BEGIN_SHUTDOWN: i8 = 1;
-/// `ConfigRecord::resource_type` of a topic.
-pub const RESOURCE_TYPE_TOPIC: i8 = 2;
 
 record_struct! {
     /// Where a broker or a controller can be reached.
@@ -283,8 +280,6 @@ macro_rules! metadata_records {
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum MetadataRecord {
             $( $(#[$doc])* $variant($struct), )*
-            /// Never occurs: `InertRecord` has no values.
-            Inert(InertRecord),
         }
 
         impl MetadataRecord {
@@ -292,7 +287,6 @@ macro_rules! metadata_records {
             pub fn api_key(&self) -> i16 {
                 match self {
                     $( Self::$variant(_) => $api_key, )*
-                    Self::Inert(record) => match record.0 {},
                 }
             }
 
@@ -304,7 +298,6 @@ macro_rules! metadata_records {
                         let version: fn(&$struct) -> i16 = $write;
                         version(record)
                     } )*
-                    Self::Inert(record) => match record.0 {},
                 }
             }
 
@@ -316,7 +309,6 @@ macro_rules! metadata_records {
                 write_unsigned_varint(version as u32, &mut out);
                 match self {
                     $( Self::$variant(record) => record.encode(version, &mut out), )*
-                    Self::Inert(record) => match record.0 {},
                 }
                 out
             }

@@ -18,12 +18,11 @@ pub(super) struct Wait {
     is_overdue: bool,
 }
 
-/// Which brokers are alive at the time of one pass over the partitions. Without `liveness`, none
-/// has a session.
+/// Which brokers are alive at the time of one pass over the partitions.
 #[derive(Clone, Copy)]
 pub(super) struct Presence<'a> {
     pub(super) image: &'a ClusterImage,
-    pub(super) liveness: Option<&'a BrokerLiveness>,
+    pub(super) liveness: &'a BrokerLiveness,
     pub(super) now_ms: i64,
 }
 
@@ -75,15 +74,13 @@ impl Wait {
 impl Presence<'_> {
     /// Whether broker `id` has a live session with this controller.
     pub(super) fn has_session(self, id: BrokerId) -> bool {
-        let known = self.liveness.zip(self.image.broker(id));
-        known.is_some_and(|(liveness, broker)| {
-            liveness.has_live_session(id, broker.epoch, self.now_ms)
-        })
+        let broker = self.image.broker(id);
+        broker.is_some_and(|it| self.liveness.has_live_session(id, it.epoch, self.now_ms))
     }
 
     /// Until when a fenced broker may be alive without this new controller having heard from it.
     fn unheard_until_ms(self, id: BrokerId) -> Option<i64> {
-        self.liveness?.unheard_until_ms(id, self.now_ms)
+        self.liveness.unheard_until_ms(id, self.now_ms)
     }
 
     /// Whether broker `id` is fenced but may be starting up: it sends heartbeats, or this

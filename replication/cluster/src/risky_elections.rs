@@ -113,8 +113,8 @@ fn risk(
 }
 
 /// Describes one broker's reported log end, for a log line.
-fn log_end(broker: BrokerId, report: Option<(&LogEndReport, &Intact)>) -> String {
-    let Some((report, intact)) = report else {
+fn log_end(broker: BrokerId, report: Option<&LogEndReport>) -> String {
+    let Some(report) = report else {
         return format!("broker {broker}: not reported");
     };
     let text = |end: &LogEnd| match end.epoch() {
@@ -125,7 +125,7 @@ fn log_end(broker: BrokerId, report: Option<(&LogEndReport, &Intact)>) -> String
         .end
         .as_ref()
         .map_or_else(|| "no log".to_owned(), text);
-    match intact {
+    match &report.intact {
         Intact::BehindHoles { last, end } => {
             let (end, from) = (text(end), last.end);
             format!("broker {broker}: {reported} ({end} after a hole that ends at {from})")

@@ -202,21 +202,10 @@ fn in_rack(racks: &[Option<&str>], broker: &Candidate<'_>) -> usize {
     racks.iter().filter(|rack| **rack == broker.rack).count()
 }
 
-/// Places a topic on `brokers` (rack, id) as the controller would: one replica list for each
-/// partition, spread over brokers and racks. There must be at least as many brokers as replicas.
-/// `seed` decides between equally good brokers.
-pub fn spread_replicas(
-    brokers: &[(Option<&str>, BrokerId)],
-    partitions: usize,
-    replicas: usize,
-    seed: u64,
-) -> Vec<Vec<BrokerId>> {
-    spread_topics(brokers, &[(partitions, replicas)], seed)
-}
-
-/// Like [`spread_replicas`] for several topics (partitions, replicas), which are also spread evenly
-/// together. The partitions of each topic follow those of the one before.
-#[doc(hidden)]
+/// Places `topics` (partitions, replicas) on `brokers` (rack, id) as the controller would: one replica list for each
+/// partition, spread over brokers and racks. The partitions of each topic follow those of the one before, and the topics
+/// are also spread evenly together. There must be at least as many brokers as replicas. `seed` decides between equally
+/// good brokers.
 pub fn spread_topics(
     brokers: &[(Option<&str>, BrokerId)],
     topics: &[(usize, usize)],

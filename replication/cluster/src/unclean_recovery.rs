@@ -29,7 +29,7 @@ use highwater_types::{BrokerEpoch, BrokerId, TopicId, TopicPartition};
 use super::brokers::check_broker_epoch;
 use super::deletions::{Deletion, deletion_record};
 use super::image::{ClusterImage, PartitionImage};
-use super::intact::{Intact, without_intact};
+use super::intact::Intact;
 use super::liveness::BrokerLiveness;
 use super::log_ends::{LogEnd, LogEndReport};
 use super::most_complete::most_complete;
@@ -49,7 +49,7 @@ pub struct UncleanRecovery {
 /// for further reports.
 #[derive(Debug, Clone, Default)]
 struct Recovery {
-    reports: BTreeMap<BrokerId, (BrokerEpoch, LogEndReport, Intact)>,
+    reports: BTreeMap<BrokerId, (BrokerEpoch, LogEndReport)>,
     wait: Option<Wait>,
 }
 
@@ -62,6 +62,7 @@ pub struct RecoveryPass {
     pub timed_out: usize,
     /// How many partitions began to wait for a replica.
     pub began_waiting: usize,
+    pub overdue: Overdue,
     /// When the next pass is due, unless reports or metadata change before.
     pub due_ms: Option<i64>,
 }
@@ -124,29 +125,17 @@ impl UncleanRecovery {
         epoch: BrokerEpoch,
         reports: Vec<LogEndReport>,
     ) {
-        self.on_reports_with_intact(image, broker, epoch, without_intact(reports));
-    }
-
-    /// Like [`on_reports`](Self::on_reports), with the intact part of each log.
-    #[doc(hidden)]
-    pub fn on_reports_with_intact(
-        &mut self,
-        image: &ClusterImage,
-        broker: BrokerId,
-        epoch: BrokerEpoch,
-        reports: Vec<(LogEndReport, Intact)>,
-    ) {
         if check_broker_epoch(image, broker, epoch).is_err() {
             return;
         }
-        for (report, intact) in reports {
+        for report in reports {
             let key = (report.topic_id, report.partition);
             if let Some(partition) = leaderless(image, key)
                 && partition.partition_epoch == report.partition_epoch
                 && partition.replicas.contains(&broker)
             {
                 let recovery = self.partitions.entry(key).or_default();
-                recovery.reports.insert(broker, (epoch, report, intact));
+                recovery.reports.insert(broker, (epoch, report));
             }
         }
     }
@@ -158,42 +147,25 @@ impl UncleanRecovery {
             .retain(|key, _| leaderless(image, *key).is_some());
     }
 
-    /// Like [`elect_by_sessions`](Self::elect_by_sessions) with no broker counted as alive, so that
-    /// `timeout_ms` runs for every missing replica. First forgets the partitions that have a
-    /// leader.
-    pub fn elect(
-        &mut self,
-        image: &ClusterImage,
-        defaults: &ReplicationDefaults,
-        timeout_ms: i64,
-        max: usize,
-        now_ms: i64,
-    ) -> RecoveryPass {
-        self.forget_led(image);
-        self.elect_by_sessions(image, defaults, None, timeout_ms, max, now_ms)
-            .0
-    }
-
     /// Elects leaders for up to `max` leaderless partitions: where the most complete replica is
     /// known, or where the replicas that may have more have been without a session for
     /// `timeout_ms`. The reports stay until [`Self::forget_led`], because the records may fail to
     /// be written.
-    #[doc(hidden)]
-    pub fn elect_by_sessions(
+    pub fn elect(
         &mut self,
         image: &ClusterImage,
         defaults: &ReplicationDefaults,
-        liveness: Option<&BrokerLiveness>,
+        liveness: &BrokerLiveness,
         timeout_ms: i64,
         max: usize,
         now_ms: i64,
-    ) -> (RecoveryPass, Overdue) {
+    ) -> RecoveryPass {
         let presence = Presence {
             image,
             liveness,
             now_ms,
         };
-        let (mut pass, mut overdue) = (RecoveryPass::default(), Overdue::new());
+        let mut pass = RecoveryPass::default();
         for (&key, recovery) in &mut self.partitions {
             let Some((topic, partition)) = image.topic_by_id(key.0).zip(leaderless(image, key))
             else {
@@ -223,7 +195,7 @@ impl UncleanRecovery {
                 if !running.is_empty() && wait.becomes_overdue(timeout_ms, now_ms) {
                     for id in &running {
                         let name = TopicPartition::new(topic.name.clone(), key.1);
-                        overdue.entry(*id).or_default().push(name);
+                        pass.overdue.entry(*id).or_default().push(name);
                     }
                 }
                 // The next heartbeat with reports brings another pass, which notices a session that has ended.
@@ -239,7 +211,7 @@ impl UncleanRecovery {
                 pass.records.push(election);
             }
         }
-        (pass, overdue)
+        pass
     }
 
     /// Whether every live replica of the leaderless ones among `partitions` (`None`: all) has
@@ -292,28 +264,19 @@ impl UncleanRecovery {
         choice.or_else(|| Some(Choice::of(change.default_unclean_leader()?, Vec::new())))
     }
 
-    /// The log end report of `broker` for the partition `key` with the intact part of that log, if
-    /// it is still valid in `image`.
+    /// The log end report of `broker` for the partition `key`, if it is still valid in `image`.
     pub(super) fn report(
         &self,
         image: &ClusterImage,
         key: (TopicId, i32),
         broker: BrokerId,
-    ) -> Option<(&LogEndReport, &Intact)> {
+    ) -> Option<&LogEndReport> {
         let recovery = self.partitions.get(&key)?;
-        let report = recovery.report(image, leaderless(image, key)?, broker)?;
-        Some((report, recovery.intact(broker)))
+        recovery.report(image, leaderless(image, key)?, broker)
     }
 }
 
 impl Recovery {
-    /// The intact part of the log in the last report of `broker`, which the caller has found valid.
-    fn intact(&self, broker: BrokerId) -> &Intact {
-        self.reports
-            .get(&broker)
-            .map_or(&Intact::Unknown, |(_, _, intact)| intact)
-    }
-
     /// The report of a broker, unless the broker has restarted or the partition has changed since.
     fn report(
         &self,
@@ -321,7 +284,7 @@ impl Recovery {
         partition: &PartitionImage,
         broker: BrokerId,
     ) -> Option<&LogEndReport> {
-        let (epoch, report, _) = self.reports.get(&broker)?;
+        let (epoch, report) = self.reports.get(&broker)?;
         let is_current = image.broker(broker)?.epoch == *epoch
             && report.partition_epoch == partition.partition_epoch;
         is_current.then_some(report)
@@ -388,17 +351,17 @@ impl Recovery {
         let mut awaited = contenders.to_vec();
         awaited.retain(|id| report(id).is_none());
         let choice = choose_among(rules, partition, change, logs.clone(), awaited)?;
-        let Intact::Whole { log_start_offset } = *self.intact(choice.leader) else {
+        let Intact::Whole { log_start_offset } = report(&choice.leader)?.intact else {
             return Some(choice);
         };
         // Under that leader nothing below its log start would be served, so holes there cost nothing.
         let (_, whole) = log(&choice.leader)?;
-        let real_end = |id| self.intact(id).end_ahead_of(log_start_offset, whole);
+        let real_end = |id| report(&id)?.intact.end_ahead_of(log_start_offset, whole);
         let logs = logs
             .into_iter()
             .map(|(id, end)| (id, real_end(id).unwrap_or(end)));
         let mut choice = choose_among(rules, partition, change, logs.collect(), choice.awaited)?;
-        let intact = self.intact(choice.leader);
+        let intact = &report(&choice.leader)?.intact;
         choice.deletion = real_end(choice.leader).map(|_| Deletion {
             leader_epoch: partition.leader_epoch,
             offset: intact.start_in_place_of(log_start_offset, whole),

@@ -229,8 +229,8 @@ impl Controller {
             }
             Wish::UncleanCheck => elect_unclean_leaders(&image, &defaults, 10).0,
             Wish::Recover => {
-                let (recovery, liveness) = (&mut active.recovery, Some(&active.liveness));
-                let (pass, _) = recovery.elect_by_sessions(
+                let (recovery, liveness) = (&mut active.recovery, &active.liveness);
+                let pass = recovery.elect(
                     &image,
                     &defaults,
                     liveness,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use highwater_replication::cluster::heartbeat::{BrokerHeartbeat, HeartbeatReply};
+use highwater_replication::cluster::intact::Intact;
 use highwater_replication::cluster::log_ends::{LogEnd, LogEndReport};
 use highwater_replication::cluster::{ClusterImage, ReplicationDefaults, TopicRules};
 use highwater_replication::state::leader::LeaderConfig;
@@ -108,6 +109,7 @@ impl Broker {
             partition: 0,
             partition_epoch: known.partition_epoch,
             end: Some(LogEnd { offset, epochs }),
+            intact: Intact::Unknown,
         })
     }
 

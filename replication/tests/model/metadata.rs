@@ -5,10 +5,10 @@ use std::sync::Arc;
 use highwater_replication::cluster::image::{ELR_FEATURE, METADATA_VERSION_FEATURE};
 use highwater_replication::cluster::log_ends::log_ends_feature;
 use highwater_replication::cluster::records::{
-    ConfigRecord, FeatureLevelRecord, FeatureRange, PartitionRecord, RESOURCE_TYPE_TOPIC,
-    RegisterBrokerRecord, TopicRecord,
+    ConfigRecord, FeatureLevelRecord, FeatureRange, PartitionRecord, RegisterBrokerRecord,
+    TopicRecord,
 };
-use highwater_replication::cluster::{ClusterImage, MetadataRecord, PartitionImage};
+use highwater_replication::cluster::{ClusterImage, MetadataRecord, PartitionImage, ResourceType};
 use highwater_storage::{BrokerId, TopicId};
 use uuid::Uuid;
 
@@ -162,7 +162,7 @@ fn bootstrap(setup: &Setup) -> Vec<MetadataRecord> {
 /// A record that sets a key of the topic.
 pub(crate) fn config(name: &str, value: &str) -> MetadataRecord {
     ConfigRecord {
-        resource_type: RESOURCE_TYPE_TOPIC,
+        resource_type: ResourceType::Topic.id(),
         resource_name: TOPIC.to_owned(),
         name: name.to_owned(),
         value: Some(value.to_owned()),

@@ -1,5 +1,5 @@
 use super::super::ApplyError;
-use super::super::producer_ids::{allocate_producer_ids, allocate_producer_ids_with};
+use super::super::producer_ids::allocate_producer_ids;
 use super::super::records::*;
 use super::super::replay::{Replay, ReplayError};
 use super::*;
@@ -204,7 +204,7 @@ fn only_the_first_block_of_producer_ids_of_a_cluster_or_a_rebuild_is_random() {
     let mut image = cluster_of(&[1]);
     let epoch = image.broker(BrokerId(1)).expect("registered").epoch;
     for random in [u32::MAX, 1_073_740, 1_073_741] {
-        let allocated = allocate_producer_ids_with(&image, BrokerId(1), epoch, || random);
+        let allocated = allocate_producer_ids(&image, BrokerId(1), epoch, || random);
         assert!(allocated.expect("a block").1.end <= 1 << 30);
     }
     for (is_rebuilt, start) in [
@@ -216,7 +216,7 @@ fn only_the_first_block_of_producer_ids_of_a_cluster_or_a_rebuild_is_random() {
         if is_rebuilt {
             image = apply(&image, &[crate::rebuilds::next_record(&image)]);
         }
-        let allocated = allocate_producer_ids_with(&image, BrokerId(1), epoch, || 7);
+        let allocated = allocate_producer_ids(&image, BrokerId(1), epoch, || 7);
         let (records, block) = allocated.expect("a block");
         assert_eq!(block, start..start + 1000);
         image = apply(&image, &records);
@@ -229,7 +229,8 @@ fn blocks_of_producer_ids_never_overlap() {
     let epoch = image.broker(BrokerId(1)).expect("registered").epoch;
     let mut expected = 0;
     for _ in 0..5 {
-        let (records, block) = allocate_producer_ids(&image, BrokerId(1), epoch).expect("a block");
+        let (records, block) =
+            allocate_producer_ids(&image, BrokerId(1), epoch, || 0).expect("a block");
         assert_eq!(block, expected..expected + 1000);
         expected = block.end;
         image = apply(&image, &records);
@@ -240,7 +241,7 @@ fn blocks_of_producer_ids_never_overlap() {
         next_producer_id: i64::MAX - 5,
     };
     let exhausted = apply(&image, &[last.into()]);
-    assert!(allocate_producer_ids(&exhausted, BrokerId(1), epoch).is_err());
+    assert!(allocate_producer_ids(&exhausted, BrokerId(1), epoch, || 0).is_err());
 }
 
 #[test]

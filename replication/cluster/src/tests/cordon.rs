@@ -29,6 +29,7 @@ fn create(image: &ClusterImage, request: NewTopic) -> Result<ClusterImage, Strin
         DEFAULTS,
         &TestRules,
         &mut ids_from(image.offset() as u128 + 900),
+        &mut |_| true,
     );
     let (records, mut results) = created.expect("a request of one topic");
     let result = results.remove(0).1.map_err(|error| error.to_string());
@@ -110,7 +111,7 @@ fn added_partitions_avoid_a_cordoned_broker() {
             count,
             assignments,
         };
-        create_partitions(&image, &[more]).expect("judged one by one")
+        create_partitions(&image, &[more], &mut |_| true).expect("judged one by one")
     };
     let grown = apply(&image, &add(9, None).0);
     let partitions = &grown.topic("t").expect("t").partitions;

@@ -13,7 +13,7 @@ fn more(name: &str, count: i32, assignments: Option<&[&[i32]]>) -> MorePartition
 
 fn refusal(image: &ClusterImage, request: MorePartitions) -> ClusterError {
     let (records, mut results) =
-        create_partitions(image, &[request]).expect("not refused as a whole");
+        create_partitions(image, &[request], &mut |_| true).expect("not refused as a whole");
     assert_eq!(records, []);
     results.remove(0).1.expect_err("a refusal")
 }
@@ -21,12 +21,14 @@ fn refusal(image: &ClusterImage, request: MorePartitions) -> ClusterError {
 #[test]
 fn partitions_are_added_behind_those_that_exist() {
     let image = with_topic(&cluster_of(&[1, 2]), "t", 2);
-    let (records, results) = create_partitions(&image, &[more("t", 4, None)]).expect("made");
+    let (records, results) =
+        create_partitions(&image, &[more("t", 4, None)], &mut |_| true).expect("made");
     assert_eq!(results, [("t".to_owned(), Ok(()))]);
     let image = apply(&image, &records);
     assert_eq!(image.topic("t").expect("the topic").partitions.len(), 4);
     assert_eq!(image.partition_count(), 4);
-    let (records, _) = create_partitions(&image, &[more("t", 5, Some(&[&[2]]))]).expect("made");
+    let (records, _) =
+        create_partitions(&image, &[more("t", 5, Some(&[&[2]]))], &mut |_| true).expect("made");
     let image = apply(&image, &records);
     assert_eq!(
         image.partition("t", 4).expect("the partition").leader,
@@ -83,8 +85,12 @@ fn the_topics_of_the_coordinators_keep_their_partitions() {
 #[test]
 fn a_name_that_repeats_is_refused_once() {
     let image = with_topic(&cluster_of(&[1]), "t", 2);
-    let (records, results) =
-        create_partitions(&image, &[more("t", 3, None), more("t", 4, None)]).expect("judged");
+    let (records, results) = create_partitions(
+        &image,
+        &[more("t", 3, None), more("t", 4, None)],
+        &mut |_| true,
+    )
+    .expect("judged");
     assert_eq!(records, []);
     assert_eq!(
         results,

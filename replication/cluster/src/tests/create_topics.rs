@@ -5,7 +5,10 @@ fn create(
     image: &ClusterImage,
     topics: &[NewTopic],
 ) -> (Vec<MetadataRecord>, Vec<CreateTopicResult>) {
-    create_topics(image, topics, DEFAULTS, &TestRules, &mut ids()).expect("not refused as a whole")
+    create_topics(image, topics, DEFAULTS, &TestRules, &mut ids(), &mut |_| {
+        true
+    })
+    .expect("not refused as a whole")
 }
 
 /// The error of the only topic of a request, which must make no records.
@@ -172,8 +175,16 @@ fn counts_that_make_no_sense_are_refused() {
 #[test]
 fn more_than_10000_partitions_refuse_the_whole_request() {
     let image = cluster_of(&[1]);
-    let create =
-        |topics: &[NewTopic]| create_topics(&image, topics, DEFAULTS, &TestRules, &mut ids());
+    let create = |topics: &[NewTopic]| {
+        create_topics(
+            &image,
+            topics,
+            DEFAULTS,
+            &TestRules,
+            &mut ids(),
+            &mut |_| true,
+        )
+    };
     let too_many = create(&[topic("a", 9_999, 1), topic("b", 2, 1)]);
     let text = "Excessively large number of partitions per request.".to_owned();
     assert_eq!(too_many.err(), Some(ClusterError::PolicyViolation(text)));

@@ -26,7 +26,8 @@ fn topics_go_by_name_and_by_id_with_their_configurations() {
     );
     let image = apply(&image, &[set]);
     let id = image.topic("b").expect("the topic").id;
-    let (records, results) = delete_topics(&image, &[named("a"), by_id(id)]).expect("judged");
+    let (records, results) =
+        delete_topics(&image, &[named("a"), by_id(id)], &mut |_| true).expect("judged");
     assert!(results.iter().all(|result| result.result.is_ok()));
     let last_offset = image.offset() + records.len() as i64;
     let (after, delta) = image.apply(&records, last_offset, 1).expect("applied");
@@ -52,7 +53,7 @@ fn requests_that_contradict_themselves_delete_nothing() {
         id,
     };
     let result_of = |request: &[TopicToDelete]| -> Vec<DeleteTopicResult> {
-        let (records, results) = delete_topics(&image, request).expect("judged");
+        let (records, results) = delete_topics(&image, request, &mut |_| true).expect("judged");
         assert_eq!(records, []);
         results
     };
@@ -95,7 +96,7 @@ fn requests_that_contradict_themselves_delete_nothing() {
 fn a_topic_made_again_has_another_id_and_starts_afresh() {
     let image = with_topic(&cluster_of(&[1]), "a", 2);
     let old = image.topic("a").expect("the topic").id;
-    let (records, _) = delete_topics(&image, &[named("a")]).expect("judged");
+    let (records, _) = delete_topics(&image, &[named("a")], &mut |_| true).expect("judged");
     let image = with_topic(&apply(&image, &records), "a", 1);
     let topic = image.topic("a").expect("the topic");
     assert_ne!(topic.id, old);

@@ -140,6 +140,7 @@ pub(super) fn with_topic(image: &ClusterImage, name: &str, num_partitions: i32) 
         DEFAULTS,
         &TestRules,
         &mut ids,
+        &mut |_| true,
     );
     let (records, results) = created.expect("a request of one topic");
     assert_eq!(results[0].1.as_ref().err(), None);
@@ -165,8 +166,14 @@ pub(super) fn with_replicas(
         ..topic(name, -1, -1)
     };
     let mut ids = ids_from(image.offset() as u128 + 100);
-    let created =
-        super::create_topics::create_topics(image, &[request], DEFAULTS, &TestRules, &mut ids);
+    let created = super::create_topics::create_topics(
+        image,
+        &[request],
+        DEFAULTS,
+        &TestRules,
+        &mut ids,
+        &mut |_| true,
+    );
     let (records, results) = created.expect("a request of one topic");
     assert_eq!(results[0].1.as_ref().err(), None);
     apply(image, &records)

@@ -69,6 +69,7 @@ fn judge(
                 DEFAULTS,
                 &TestRules,
                 &mut draw,
+                &mut |_| true,
             );
             let (records, results) = created.expect("judged");
             assert_eq!(results[0].1.is_ok(), !model.topics.contains_key(&name));
@@ -84,7 +85,7 @@ fn judge(
                 name: Some(name.clone()),
                 id: TopicId::ZERO,
             }];
-            let (records, results) = delete_topics(image, &request).expect("judged");
+            let (records, results) = delete_topics(image, &request, &mut |_| true).expect("judged");
             assert_eq!(
                 results[0].result.is_ok(),
                 model.topics.remove(&name).is_some()
@@ -98,7 +99,8 @@ fn judge(
                 count: *count,
                 assignments: None,
             }];
-            let (records, results) = create_partitions(image, &request).expect("judged");
+            let (records, results) =
+                create_partitions(image, &request, &mut |_| true).expect("judged");
             let grows = model
                 .topics
                 .get_mut(&name)
@@ -141,7 +143,8 @@ fn judge(
         }
         Request::ProducerIds => {
             let epoch = image.broker(broker).expect("registered").epoch;
-            let (records, block) = allocate_producer_ids(image, broker, epoch).expect("a block");
+            let (records, block) =
+                allocate_producer_ids(image, broker, epoch, || 0).expect("a block");
             assert_eq!(block.start, model.next_producer_id);
             model.next_producer_id = block.end;
             records

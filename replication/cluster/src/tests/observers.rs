@@ -8,7 +8,10 @@ use super::*;
 
 fn created(image: &ClusterImage, new: NewTopic) -> Result<ClusterImage, ClusterError> {
     let (records, mut results) =
-        create_topics(image, &[new], DEFAULTS, &TestRules, &mut ids()).expect("judged");
+        create_topics(image, &[new], DEFAULTS, &TestRules, &mut ids(), &mut |_| {
+            true
+        })
+        .expect("judged");
     results.remove(0).1.map(|_| apply(image, &records))
 }
 
@@ -41,7 +44,12 @@ fn observers_are_placed_behind_the_replicas_that_vote() {
         count: 7,
         assignments: None,
     };
-    let image = apply(&image, &create_partitions(&image, &[more]).expect("made").0);
+    let image = apply(
+        &image,
+        &create_partitions(&image, &[more], &mut |_| true)
+            .expect("made")
+            .0,
+    );
     let added = image.partition("t", 6).expect("the partition");
     assert_eq!((added.replicas[2], added.isr.len()), (BrokerId(2), 2));
     assert_invariants(&image);

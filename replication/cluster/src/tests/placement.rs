@@ -24,7 +24,10 @@ fn cluster(brokers: &[(i32, &str)]) -> ClusterImage {
 fn placed(image: &ClusterImage, partitions: i32, replicas: i16) -> Vec<Vec<i32>> {
     let new = topic("t", partitions, replicas);
     let (records, results) =
-        create_topics(image, &[new], DEFAULTS, &TestRules, &mut ids()).expect("judged");
+        create_topics(image, &[new], DEFAULTS, &TestRules, &mut ids(), &mut |_| {
+            true
+        })
+        .expect("judged");
     assert_eq!(results[0].1.as_ref().err(), None);
     let image = apply(image, &records);
     let partitions = &image.topic("t").expect("the topic").partitions;
@@ -134,7 +137,8 @@ fn no_rack_is_reached_by_a_stopped_broker_in_place_of_a_running_one() {
 fn with_topics(image: &ClusterImage, topics: &[NewTopic]) -> ClusterImage {
     let mut ids = ids_from(image.offset() as u128 + 100);
     let (records, results) =
-        create_topics(image, topics, DEFAULTS, &TestRules, &mut ids).expect("judged");
+        create_topics(image, topics, DEFAULTS, &TestRules, &mut ids, &mut |_| true)
+            .expect("judged");
     assert!(results.iter().all(|(_, result)| result.is_ok()));
     apply(image, &records)
 }
@@ -184,7 +188,12 @@ fn topics_that_replace_each_other_go_to_all_brokers() {
                 name: Some(format!("t{}", day - kept)),
                 id: TopicId(Uuid::nil()),
             };
-            image = apply(&image, &delete_topics(&image, &[old]).expect("judged").0);
+            image = apply(
+                &image,
+                &delete_topics(&image, &[old], &mut |_| true)
+                    .expect("judged")
+                    .0,
+            );
         }
         for id in 1..=3 {
             assert!(times_first(&placed, id) >= 20, "{kept} kept: {placed:?}");
@@ -235,7 +244,12 @@ fn added_partitions_even_out_their_topic_and_the_cluster() {
         count: 2,
         assignments: None,
     });
-    let image = apply(&image, &create_partitions(&image, &more).expect("judged").0);
+    let image = apply(
+        &image,
+        &create_partitions(&image, &more, &mut |_| true)
+            .expect("judged")
+            .0,
+    );
     for name in names {
         assert_eq!(gaps(&image, Some(name)), [1, 1], "{name}");
     }

@@ -2,7 +2,6 @@
 //! passed them on.
 
 use super::super::acls::{self, Operation};
-use super::super::inert::InertKind;
 use super::super::quotas::{PRODUCER_BYTE_RATE, QuotaEntity, USER};
 use super::super::scram::ScramMechanism;
 use super::*;
@@ -71,6 +70,15 @@ fn kept(written: &[Vec<u8>]) -> (ClusterImage, Vec<Vec<u8>>) {
     (image.clone(), snapshot.collect())
 }
 
+fn are_empty(image: &ClusterImage) -> [bool; 4] {
+    [
+        image.acls.is_empty(),
+        image.client_quotas.is_empty(),
+        image.scram_credentials.is_empty(),
+        image.delegation_tokens.is_empty(),
+    ]
+}
+
 #[test]
 fn they_are_in_effect_and_a_snapshot_has_them_as_they_were_written() {
     let written = [
@@ -83,14 +91,7 @@ fn they_are_in_effect_and_a_snapshot_has_them_as_they_were_written() {
     ];
     let (image, snapshot) = kept(&written);
     assert_eq!(snapshot, written);
-    use InertKind::*;
-    let kinds = [
-        AccessControlEntry,
-        ClientQuota,
-        UserScramCredential,
-        DelegationToken,
-    ];
-    assert!(image.inert_kinds().into_iter().eq(kinds));
+    assert_eq!(are_empty(&image), [false; 4]);
     let (host, topic) = ([10, 0, 0, 1].into(), acls::ResourceType::Topic);
     let reads = |who| image.acls().decide(who, host, Operation::Read, topic, "t");
     assert!(reads("User:a").is_allowed(false) && !reads("User:b").is_allowed(true));
@@ -193,7 +194,7 @@ fn a_later_record_replaces_or_removes_what_it_is_about_and_nothing_else() {
     ];
     let gone = gone.map(|bytes| MetadataRecord::decode(&bytes).expect("it is kept"));
     let image = apply(&image, &gone);
-    assert_eq!(image.inert_kinds().len(), 0);
+    assert_eq!(are_empty(&image), [true; 4]);
     assert_eq!(image.to_records(), []);
 }
 

@@ -11,13 +11,14 @@ use super::super::ClusterDelta;
 use super::super::elect_leaders::{
     ElectionType, balance_leaders, elect_leaders_by_log_ends, elect_unclean_leaders,
 };
+use super::super::intact::Intact;
 use super::super::liveness::{BrokerLiveness, LivenessConfig};
 use super::super::log_ends::{
     LogEnd, LogEndReport, decode_reports, encode_reports, log_ends_feature,
 };
 use super::super::registration::register_broker;
 use super::super::risky_elections::{Risk, risky_elections};
-use super::super::unclean_recovery::{Overdue, RecoveryPass, UncleanRecovery};
+use super::super::unclean_recovery::{RecoveryPass, UncleanRecovery};
 use super::*;
 
 const TIMEOUT_MS: i64 = 1000;
@@ -100,6 +101,7 @@ impl Scene {
             partition: 0,
             partition_epoch: partition(&self.image).partition_epoch,
             end,
+            intact: Intact::Unknown,
         }
     }
 
@@ -110,15 +112,10 @@ impl Scene {
     }
 
     fn pass(&mut self, now_ms: i64) -> RecoveryPass {
-        self.pass_with_overdue(now_ms).0
-    }
-
-    fn pass_with_overdue(&mut self, now_ms: i64) -> (RecoveryPass, Overdue) {
         let (image, recovery) = (&mut self.image, &mut self.recovery);
         recovery.forget_led(image);
-        let liveness = Some(&self.liveness);
-        let outcome = recovery.elect_by_sessions(image, &RULES, liveness, TIMEOUT_MS, 10, now_ms);
-        *image = apply(image, &outcome.0.records);
+        let outcome = recovery.elect(image, &RULES, &self.liveness, TIMEOUT_MS, 10, now_ms);
+        *image = apply(image, &outcome.records);
         assert_invariants(image);
         outcome
     }
@@ -191,9 +188,14 @@ fn without_sessions_the_timeout_runs_for_every_replica() {
     let mut scene = Scene::crashed("1", &[1, 2, 3]);
     scene.report(3, up_to(5));
     let mut pass = |now_ms| {
-        scene
-            .recovery
-            .elect(&scene.image, &RULES, TIMEOUT_MS, 10, now_ms)
+        scene.recovery.elect(
+            &scene.image,
+            &RULES,
+            &scene.liveness,
+            TIMEOUT_MS,
+            10,
+            now_ms,
+        )
     };
     assert_eq!(pass(0).due_ms, Some(TIMEOUT_MS));
     assert_eq!(pass(TIMEOUT_MS).timed_out, 1);
@@ -289,7 +291,7 @@ fn an_unclean_election_that_is_asked_for_takes_the_best_replica_that_is_known() 
 fn reports_are_read_as_written_and_refused_when_cut_short() {
     let scene = Scene::new(&[1], &[]);
     let reports = [None, log(0, &[]), log(9, &[(4, 7), (1, 0)])].map(|end| scene.report_of(end));
-    let bytes = encode_reports(&reports);
-    assert_eq!(decode_reports(&bytes).unwrap(), reports);
-    assert!(decode_reports(&bytes[..bytes.len() - 1]).is_err());
+    let (bytes, intact) = encode_reports(&reports);
+    assert_eq!(decode_reports(&bytes, &intact).unwrap(), reports);
+    assert!(decode_reports(&bytes[..bytes.len() - 1], &intact).is_err());
 }

@@ -72,7 +72,7 @@ impl Leaderless {
         &self,
         hosted: &ArcSwap<Hosted>,
         logs: &LogManager,
-    ) -> Vec<(LogEndReport, Intact)> {
+    ) -> Vec<LogEndReport> {
         let report = |((topic_id, partition), partition_epoch)| {
             let topic = hosted.load().by_id.get(&topic_id).cloned()?;
             let replica = topic.hosted(partition);
@@ -87,8 +87,9 @@ impl Leaderless {
                 partition,
                 partition_epoch,
                 end,
+                intact,
             };
-            is_known.then_some((report, intact))
+            is_known.then_some(report)
         };
         self.next_batch().into_iter().filter_map(report).collect()
     }

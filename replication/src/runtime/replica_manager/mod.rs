@@ -64,7 +64,6 @@ use crate::cluster::deletions::newly_recorded;
 use crate::cluster::delta::ClusterDelta;
 use crate::cluster::full_disks::Shortages;
 use crate::cluster::image::{ClusterImage, ResourceType};
-use crate::cluster::intact::Intact;
 use crate::cluster::log_ends::LogEndReport;
 
 /// A burst of log creations counts as over after this long without a new one.
@@ -266,13 +265,6 @@ impl ReplicaManager {
     /// The log ends of this broker's replicas of leaderless partitions, for the next heartbeat. The
     /// controller elects by them.
     pub fn next_log_end_reports(&self) -> Vec<LogEndReport> {
-        let reports = self.next_reports_with_intact().into_iter();
-        reports.map(|(report, _)| report).collect()
-    }
-
-    /// Like [`next_log_end_reports`](Self::next_log_end_reports), with the intact part of each log.
-    #[doc(hidden)]
-    pub fn next_reports_with_intact(&self) -> Vec<(LogEndReport, Intact)> {
         self.leaderless.next_reports(&self.hosted, &self.logs)
     }
 

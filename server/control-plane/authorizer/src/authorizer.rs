@@ -42,13 +42,8 @@ enum Logged {
 
 impl Authorizer {
     /// One that judges by the ACLs in `metadata`, from [`on_metadata_loaded`](Self::on_metadata_loaded) on.
-    pub fn new(config: Option<AuthorizerConfig>, metadata: Arc<MetadataPublisher>) -> Self {
-        Self::with_loopbacks(config, metadata, Loopbacks::Apart)
-    }
-
-    /// As [`new`](Self::new), with a choice of what an ACL for a loopback address covers.
-    #[doc(hidden)]
-    pub fn with_loopbacks(
+    /// `loopbacks` says what an ACL for a loopback address covers.
+    pub fn new(
         config: Option<AuthorizerConfig>,
         metadata: Arc<MetadataPublisher>,
         loopbacks: Loopbacks,

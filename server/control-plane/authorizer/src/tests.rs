@@ -6,7 +6,7 @@ use highwater_cluster::ClusterImage;
 use highwater_cluster::acls::{Acl, CLUSTER_NAME, PatternType, Permission};
 use highwater_config::AuthorizerConfig;
 use highwater_metadata::MetadataPublisher;
-use highwater_network::{Listener, ListenerKind, Proof, RequestContext, Session};
+use highwater_network::{Listener, ListenerKind, Loopbacks, Proof, RequestContext, Session};
 use kafka_protocol::ResponseError::*;
 use kafka_protocol::messages::ApiKey;
 use uuid::Uuid;
@@ -41,6 +41,7 @@ fn unloaded(config: AuthorizerConfig, acls: &[Acl]) -> Authorizer {
     Authorizer::new(
         Some(config),
         Arc::new(MetadataPublisher::new(Arc::new(image), Vec::new())),
+        Loopbacks::Apart,
     )
 }
 

@@ -360,12 +360,11 @@ impl Work {
             // A copy, so that heartbeats need not wait for the pass.
             let (liveness, now_ms) =
                 sessions.with(epoch, image, |liveness, now_ms| (liveness.clone(), now_ms));
-            let (mut pass, overdue) = sessions.log_ends().with(image, |recovery| {
-                let liveness = Some(&liveness);
-                recovery.elect_by_sessions(
+            let mut pass = sessions.log_ends().with(image, |recovery| {
+                recovery.elect(
                     image,
                     &defaults,
-                    liveness,
+                    &liveness,
                     timeout_ms,
                     MAX_ELECTIONS,
                     now_ms,
@@ -376,12 +375,12 @@ impl Work {
                 .iter()
                 .filter(|it| matches!(it, MetadataRecord::PartitionChange(_)));
             Decision {
-                response: (elections.count(), pass, overdue),
+                response: (elections.count(), pass),
                 records,
             }
         });
         let failed = |error| log_failure("unclean recovery", &error);
-        let (elected, pass, overdue) = submitted.await.map_err(failed).ok()?;
+        let (elected, pass) = submitted.await.map_err(failed).ok()?;
         if let partitions @ 1.. = pass.began_waiting {
             tracing::info!(
                 partitions,
@@ -389,7 +388,7 @@ impl Work {
                 "leader elections wait for replicas that may have more records"
             );
         }
-        election_log::warn_of_overdue(&overdue);
+        election_log::warn_of_overdue(&pass.overdue);
         if elected > 0 {
             tracing::info!(
                 elected,

@@ -63,7 +63,6 @@ impl ErrorCode for ControllerError {
 
 /// Why a request to the controller has no response.
 #[derive(Debug, Clone, thiserror::Error)]
-#[non_exhaustive]
 pub enum CommitError {
     /// Nothing of the request took effect, and nothing will.
     #[error(transparent)]

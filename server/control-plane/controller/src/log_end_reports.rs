@@ -1,7 +1,6 @@
 //! The log ends that brokers have reported to this controller.
 
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::intact::{Intact, without_intact};
 use highwater_replication::cluster::log_ends::LogEndReport;
 use highwater_replication::cluster::unclean_recovery::UncleanRecovery;
 use highwater_storage::{BrokerEpoch, BrokerId};
@@ -35,21 +34,9 @@ impl LogEndReports {
         epoch: BrokerEpoch,
         reports: Vec<LogEndReport>,
     ) {
-        self.add_with_intact(image, id, epoch, without_intact(reports));
-    }
-
-    /// Like [`add`](Self::add), with the intact part of each log.
-    #[doc(hidden)]
-    pub fn add_with_intact(
-        &self,
-        image: &ClusterImage,
-        id: BrokerId,
-        epoch: BrokerEpoch,
-        reports: Vec<(LogEndReport, Intact)>,
-    ) {
         if !reports.is_empty() {
             self.with(image, |known| {
-                known.on_reports_with_intact(image, id, epoch, reports);
+                known.on_reports(image, id, epoch, reports);
             });
             self.arrived.send_replace(());
         }

@@ -148,7 +148,14 @@ async fn create(
         replication_factor: 1,
     };
     let submitted = handle.submit(move |image, _| {
-        let created = create_topics(image, &[topic], defaults, &AnyConfig, &mut TopicId::random);
+        let created = create_topics(
+            image,
+            &[topic],
+            defaults,
+            &AnyConfig,
+            &mut TopicId::random,
+            &mut |_| true,
+        );
         let (records, mut results) = created.expect("not refused as a whole");
         Decision {
             records,
@@ -408,7 +415,8 @@ fn producer_ids_are_never_given_out_twice_over_restarts() {
         let (id, epoch) = (BrokerId(1), controller.handle().broker_epoch());
         for _ in 0..2 {
             let allocated = controller.handle().submit(move |image, _| {
-                let (records, block) = allocate_producer_ids(image, id, epoch).expect("a block");
+                let (records, block) =
+                    allocate_producer_ids(image, id, epoch, || 0).expect("a block");
                 Decision {
                     records,
                     response: block,
@@ -449,7 +457,7 @@ fn a_controller_that_cannot_write_says_that_it_has_failed() {
     server.expect("a controller").fail_writes();
     let (id, epoch) = (BrokerId(1), controller.handle().broker_epoch());
     let allocated = controller.handle().submit(move |image, _| {
-        let (records, block) = allocate_producer_ids(image, id, epoch).expect("a block");
+        let (records, block) = allocate_producer_ids(image, id, epoch, || 0).expect("a block");
         Decision {
             records,
             response: block,

@@ -7,7 +7,6 @@
 mod batch;
 mod error;
 mod history;
-mod inert;
 mod log;
 mod log_config;
 mod permissions;
@@ -16,13 +15,11 @@ mod replica;
 pub mod snapshot;
 mod snapshot_id;
 mod survey;
+mod unchecked_acls;
 
 pub use batch::{batches_from, data_batch, leader_change_batch};
 pub use error::MetadataError;
 pub use history::{ControllerHistory, HISTORY_TAG, History, RECOVERY_HINT};
-pub use inert::InertNotices;
-#[expect(deprecated)]
-pub use inert::refuse_inert;
 pub use log::{MetadataLog, SnapshotSlice};
 pub use log_config::{metadata_log_config, metadata_topic_id, metadata_topic_partition};
 pub use publisher::{MetadataPublisher, MetadataSubscriber};
@@ -30,3 +27,4 @@ pub use replica::MetadataReplica;
 pub use snapshot_id::SnapshotId;
 #[doc(hidden)]
 pub use survey::Survey;
+pub use unchecked_acls::notice_unchecked_acls;

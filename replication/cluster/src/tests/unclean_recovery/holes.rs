@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::deletions::recorded;
-use crate::intact::{Intact, decode_intact, encode_intact, without_intact};
 
 type Replica = (Option<LogEnd>, Intact);
 
@@ -23,16 +22,19 @@ fn holed(from: i64, end: i64, epoch: i32) -> Replica {
     )
 }
 
-fn of_earlier_release((end, _): Replica) -> Replica {
+fn without_intact_part((end, _): Replica) -> Replica {
     (end, Intact::Unknown)
 }
 
 impl Scene {
     fn report_all(&mut self, replicas: [Replica; 3]) {
         for (id, (end, intact)) in (1..).map(BrokerId).zip(replicas) {
-            let reports = vec![(self.report_of(end), intact)];
+            let reports = vec![LogEndReport {
+                intact,
+                ..self.report_of(end)
+            }];
             let epoch = self.image.broker(id).unwrap().epoch;
-            (self.recovery).on_reports_with_intact(&self.image, id, epoch, reports);
+            self.recovery.on_reports(&self.image, id, epoch, reports);
         }
     }
 
@@ -112,8 +114,8 @@ fn leftovers_behind_a_hole_do_not_replace_what_the_last_leader_may_have_committe
 }
 
 #[test]
-fn brokers_of_earlier_releases_are_compared_by_their_reports() {
-    let old = of_earlier_release;
+fn brokers_without_intact_parts_are_compared_by_their_reports() {
+    let old = without_intact_part;
     let logs = [holed(20, 40, 1), holed(20, 50, 1), old(whole(20, 30))];
     assert_eq!(outcome(logs), (3, None));
     let logs = [holed(20, 40, 1), old(holed(20, 50, 1)), whole(20, 30)];
@@ -142,13 +144,14 @@ fn a_fenced_broker_with_more_behind_its_hole_is_waited_for_and_named() {
 }
 
 #[test]
-fn intact_parts_are_read_as_written_and_may_be_absent() {
-    let reports = vec![Scene::crashed("2", &[]).report_of(up_to(10)); 3];
+fn intact_parts_are_read_as_written() {
+    let report = Scene::crashed("2", &[]).report_of(up_to(10));
     let parts = [whole(0, 10).1, Intact::Unknown, holed(20, 50, 1).1];
-    let bytes = encode_intact(&parts);
-    let read = |bytes: &[u8]| decode_intact(reports.clone(), bytes);
-    let pairs = Vec::from_iter(reports.iter().cloned().zip(parts));
-    assert_eq!(read(&bytes).unwrap(), pairs);
-    assert_eq!(read(&[]).unwrap(), without_intact(reports.clone()));
-    assert!(read(&bytes[..bytes.len() - 1]).is_err());
+    let reports = parts.map(|intact| LogEndReport {
+        intact,
+        ..report.clone()
+    });
+    let (ends, bytes) = encode_reports(&reports);
+    assert_eq!(decode_reports(&ends, &bytes).unwrap(), reports);
+    assert!(decode_reports(&ends, &bytes[..bytes.len() - 1]).is_err());
 }

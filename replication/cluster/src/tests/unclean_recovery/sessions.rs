@@ -28,7 +28,7 @@ fn a_broker_that_opens_its_logs_is_waited_for_and_named_once() {
     let mut scene = with_slow_start();
     let overdue = [0, TIMEOUT_MS, HOUR_MS].map(|now_ms| {
         scene.heartbeat(2, now_ms);
-        Vec::from_iter(scene.pass_with_overdue(now_ms).1.into_keys())
+        Vec::from_iter(scene.pass(now_ms).overdue.into_keys())
     });
     assert_eq!(overdue, [vec![], vec![BrokerId(2)], vec![]]);
     assert_eq!(finish_start(&mut scene, 2, HOUR_MS), 2);

@@ -83,22 +83,12 @@ impl QuorumServer {
         self.raft.borrow().clone()
     }
 
-    /// Adds or removes a voter, if this node is the active controller.
+    /// Adds or removes a voter, if this node is the active controller. Without `ack_when_committed` it returns as soon
+    /// as the new voters are in this node's log, from where they can still be lost.
     ///
     /// # Errors
     /// When it is refused, or not done within `timeout`; a change that has begun goes on.
     pub async fn change_voters(
-        &self,
-        change: VoterChange,
-        timeout: Duration,
-    ) -> Result<(), VoterChangeError> {
-        self.request_voter_change(change, timeout, true).await
-    }
-
-    /// Adds or removes a voter, like [`change_voters`](Self::change_voters). Without `ack_when_committed` it returns as
-    /// soon as the new voters are in this node's log, from where they can still be lost.
-    #[doc(hidden)]
-    pub async fn request_voter_change(
         &self,
         change: VoterChange,
         timeout: Duration,

@@ -126,7 +126,7 @@ pub(super) fn components(
     // The controller goes on deciding while this node's broker is stuck, and must not do so by revoked rights.
     let committed = Arc::clone(controller.committed());
     let loopbacks = highwater_network::Loopbacks::of(&current.network_listeners());
-    let authorizer = Authorizer::with_loopbacks(current.authorizer.clone(), committed, loopbacks);
+    let authorizer = Authorizer::new(current.authorizer.clone(), committed, loopbacks);
     let timing = highwater_records::Timing::default();
     let records = Arc::new(RecordsPart {
         authorizer: authorizer.clone(),

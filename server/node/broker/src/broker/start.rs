@@ -9,7 +9,7 @@ use highwater_config::Budget;
 use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_controller::jaas_users_features;
 use highwater_host::clock::now_ms;
-use highwater_metadata::InertNotices;
+use highwater_metadata::notice_unchecked_acls;
 use highwater_network::ListenerKind;
 use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use highwater_peer::internal_topics::warn_of_too_few_replicas;
@@ -245,7 +245,7 @@ impl RunningBroker {
         subscribers.push(warn_of_too_few_replicas(&broker.config, &image));
         subscribers.push(warn_of_unregistered_listeners(&broker.config, &image));
         if !broker.authorizer.is_enabled() {
-            subscribers.push(InertNotices::subscriber(&image));
+            subscribers.push(notice_unchecked_acls(&image));
         }
         broker.controller.publisher().join(&image, subscribers);
         broker.enter(Stage::Unfencing);

@@ -8,7 +8,6 @@ use futures_util::future::BoxFuture;
 use highwater_controller::ControllerHandle;
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock;
-use highwater_replication::cluster::intact::encode_intact;
 use highwater_replication::cluster::log_ends::encode_reports;
 use highwater_replication::cluster::registration::BrokerRegistrationRequest as Registration;
 use highwater_replication::log_at;
@@ -181,9 +180,8 @@ impl BrokerLifecycle {
 
     /// The next heartbeat's log end reports, and the intact parts of those logs.
     fn log_ends(&self) -> Option<(Opaque, Opaque)> {
-        let reports = self.replicas.get()?.next_reports_with_intact();
-        let (reports, intact): (Vec<_>, Vec<_>) = reports.into_iter().unzip();
-        let (ends, intact) = (encode_reports(&reports), encode_intact(&intact));
+        let reports = self.replicas.get()?.next_log_end_reports();
+        let (ends, intact) = encode_reports(&reports);
         (!reports.is_empty()).then(|| (Opaque(ends.into()), Opaque(intact.into())))
     }
 

@@ -95,7 +95,7 @@ async fn submit(
         (None, _) => Err(VoterChangeError::NotLeader),
         (_, Err(error)) => Err(error),
         (Some(server), Ok(change)) => {
-            let requested = server.request_voter_change(change, timeout, ack_when_committed);
+            let requested = server.change_voters(change, timeout, ack_when_committed);
             requested.await
         }
     };

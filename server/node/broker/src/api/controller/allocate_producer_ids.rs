@@ -1,7 +1,7 @@
 //! AllocateProducerIds (KIP-730): a block of producer ids for a broker.
 
 use highwater_network::RequestContext;
-use highwater_replication::cluster::producer_ids::allocate_producer_ids_with;
+use highwater_replication::cluster::producer_ids::allocate_producer_ids;
 use highwater_storage::{BrokerEpoch, BrokerId};
 use kafka_protocol::messages::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, ProducerId,
@@ -19,7 +19,7 @@ pub(super) async fn handle(
     let id = BrokerId(request.broker_id.0);
     let epoch = BrokerEpoch(request.broker_epoch);
     let submitted = commit(&part.controller, move |image| {
-        allocate_producer_ids_with(image, id, epoch, highwater_host::random::u32)
+        allocate_producer_ids(image, id, epoch, highwater_host::random::u32)
     });
     let block = submitted.await?;
     Ok(AllocateProducerIdsResponse::default()

@@ -9,7 +9,6 @@ use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::cluster::heartbeat::{
     BrokerControlState, BrokerHeartbeat, broker_heartbeat,
 };
-use highwater_replication::cluster::intact::decode_intact;
 use highwater_replication::cluster::log_ends::decode_reports;
 use highwater_storage::{BrokerEpoch, BrokerId};
 use highwater_wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
@@ -46,9 +45,7 @@ pub(super) async fn handle(
     };
 
     let controller_epoch = active_epoch(&part.controller)?;
-    let reports = decode_reports(log_ends)
-        .and_then(|reports| decode_intact(reports, intact))
-        .map_err(|_| ResponseError::InvalidRequest)?;
+    let reports = decode_reports(log_ends, intact).map_err(|_| ResponseError::InvalidRequest)?;
     let shortages = shortages
         .transpose()
         .map_err(|_| ResponseError::InvalidRequest)?;
@@ -68,9 +65,7 @@ pub(super) async fn handle(
     let defaults = replication_defaults(&part.config.current());
     let sessions = Arc::clone(&part.broker_sessions);
     let submitted = commit(&part.controller, move |image| {
-        sessions
-            .log_ends()
-            .add_with_intact(image, id, epoch, reports);
+        sessions.log_ends().add(image, id, epoch, reports);
         let (mut records, reply) = sessions.with(controller_epoch, image, |liveness, _| {
             broker_heartbeat(image, &defaults, liveness, &heartbeat)
         })?;

@@ -5,7 +5,7 @@ use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ClusterError;
-use highwater_replication::cluster::create_partitions::{MorePartitions, create_partitions_within};
+use highwater_replication::cluster::create_partitions::{MorePartitions, create_partitions};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
@@ -39,7 +39,7 @@ pub(super) async fn handle(
     let validate_only = request.validate_only;
     let mut admit = mutation_quota::admitter(ctx, QUOTA_REFUSALS_FROM);
     let submitted = submit_within(part, request.timeout_ms, move |image| {
-        let decided = create_partitions_within(image, &topics, &mut admit);
+        let decided = create_partitions(image, &topics, &mut admit);
         unless_validating(validate_only, decided)
     });
     let results = submitted.await?;

@@ -7,7 +7,7 @@ use highwater_authorizer::{Purpose, Resource};
 use highwater_controller::{ServerConfigRules, topic_defaults};
 use highwater_diagnosis::About;
 use highwater_network::{ListenerKind, RequestContext};
-use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics_within};
+use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics};
 use highwater_replication::cluster::lowered::{WANTED_TAG, Wanted};
 use highwater_replication::cluster::{ClusterImage, ConfigMap, topic_name};
 use highwater_storage::TopicId;
@@ -59,7 +59,7 @@ pub(super) async fn handle(
     let submitted = submit_within(part, request.timeout_ms, move |image| {
         let new_id = &mut TopicId::random;
         let (mut records, results) =
-            create_topics_within(image, &requested, defaults, &rules, new_id, &mut admit)?;
+            create_topics(image, &requested, defaults, &rules, new_id, &mut admit)?;
         for (name, result) in &results {
             if let (Some(wanted), Ok(created)) = (lowered.get(name), result) {
                 records.push(wanted.note(created));

@@ -4,7 +4,7 @@ use highwater_authorizer::{Purpose, Resource};
 use highwater_diagnosis::About;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ClusterError;
-use highwater_replication::cluster::delete_topics::{TopicToDelete, delete_topics_within};
+use highwater_replication::cluster::delete_topics::{TopicToDelete, delete_topics};
 use highwater_storage::TopicId;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
@@ -44,7 +44,7 @@ pub(super) async fn handle(
     );
     let mut admit = mutation_quota::admitter(ctx, QUOTA_REFUSALS_FROM);
     let submitted = submit_within(part, request.timeout_ms, move |image| {
-        delete_topics_within(image, &requested, &mut admit)
+        delete_topics(image, &requested, &mut admit)
     });
     let results = submitted.await?;
     let names = results.iter().filter_map(|topic| topic.name.as_deref());

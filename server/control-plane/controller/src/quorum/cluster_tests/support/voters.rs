@@ -106,7 +106,7 @@ impl Cluster {
         let server = self.handle(self.leader()).quorum_server();
         let server = server.expect("a controller");
         let (change, timeout) = (self.addition(id), Duration::from_secs(5));
-        self.block_on(server.request_voter_change(change, timeout, ack_when_committed))
+        self.block_on(server.change_voters(change, timeout, ack_when_committed))
     }
 
     pub(crate) fn remove(&self, id: i32) -> Result<(), VoterChangeError> {
@@ -123,7 +123,7 @@ impl Cluster {
                 .handle(self.leader())
                 .quorum_server()
                 .expect("a controller");
-            match self.block_on(server.change_voters(change.clone(), TIMEOUT)) {
+            match self.block_on(server.change_voters(change.clone(), TIMEOUT, true)) {
                 Err(VoterChangeError::NotLeader) => is_repeated = true,
                 // The leader that was asked before has made the change.
                 Err(VoterChangeError::Duplicate(_) | VoterChangeError::NotFound(_))

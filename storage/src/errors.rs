@@ -150,14 +150,18 @@ pub(crate) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 pub struct RecordError {
     /// The record's index in the batch, from 0.
     pub batch_index: i32,
-    /// What is wrong with the record.
+    pub kind: RecordErrorKind,
+    /// What is wrong with the record, for the client.
     pub message: String,
 }
 
-impl RecordError {
-    /// The message of a record that lacks the key that its topic requires.
-    #[doc(hidden)]
-    pub const NO_KEY: &str = "a record in a compacted topic must have a key";
+/// The rule of its topic that a record breaks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RecordErrorKind {
+    /// The topic is compacted, and the record has no key.
+    NoKey,
+    /// Its timestamp is out of range, or of a type that only the broker may set.
+    Timestamp,
 }
 
 /// Why an append was refused. Nothing was written then.
@@ -200,15 +204,9 @@ pub enum AppendError {
         /// `segment.bytes`.
         segment_bytes: usize,
     },
-    /// UNSUPPORTED_COMPRESSION_TYPE.
-    #[error("{0}")]
-    UnsupportedCompressionType(String),
     /// OUT_OF_ORDER_SEQUENCE_NUMBER.
     #[error("{0}")]
     OutOfOrderSequence(String),
-    /// DUPLICATE_SEQUENCE_NUMBER.
-    #[error("{0}")]
-    DuplicateSequence(String),
     /// INVALID_PRODUCER_EPOCH: the producer's epoch is older than the one known here.
     #[error("{0}")]
     InvalidProducerEpoch(String),

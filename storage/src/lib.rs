@@ -78,7 +78,7 @@ pub mod types;
 mod upkeep;
 
 pub use checkpoint::file as small_file;
-pub use errors::{AppendError, ReadError, RecordError, StorageError};
+pub use errors::{AppendError, ReadError, RecordError, RecordErrorKind, StorageError};
 pub use highwater_host::read_errors::{check_intact, write_intact};
 #[doc(hidden)]
 pub use highwater_types::Room;

@@ -25,6 +25,7 @@ fuzz_target!(|input: &[u8]| {
     let rules = ValidationRules {
         max_message_bytes: 1 << 20,
         limits: LIMITS,
+        max_record_bytes: usize::MAX,
         requires_key: choice & 1 != 0,
         codec: (choice & 2 != 0)
             .then(|| Compression::from_id((choice >> 4) % 5).unwrap_or_default().into()),

@@ -32,14 +32,14 @@ fuzz_target!(|input: &[u8]| {
     let mut map = OffsetMap::new(1 << 16);
     let mut filter = TransactionFilter::default();
     for (header, batch) in Batches::new(input).map_while(Result::ok) {
-        if !matches!(index_batch(&header, batch, 0, LIMITS, &mut filter, &mut map), Ok(true)) {
+        if !matches!(index_batch(&header, batch, 0, false, LIMITS, &mut filter, &mut map), Ok(true)) {
             break;
         }
     }
     let rules = CompactionRules::new(1_000, 10, LIMITS, &producers);
     let mut filter = TransactionFilter::default();
     for (header, batch) in Batches::new(input).map_while(Result::ok) {
-        match compact_batch(&header, batch, &rules, &mut filter, &map) {
+        match compact_batch(&header, batch, i64::MAX, &rules, &mut filter, &map) {
             Ok(CompactedBatch::Replaced(batch)) => {
                 verify_crc(&batch).expect("checksum of a rewritten batch");
                 let rewritten = BatchHeader::parse(&batch).expect("a rewritten batch is one");

@@ -7,7 +7,9 @@ use std::path::PathBuf;
 use highwater_types::log_config::{ConfigError as TopicConfigError, LogConfig, TOPIC_CONFIG_KEYS};
 
 use crate::authorizer::{AuthorizerConfig, authorizer_config};
+use crate::console::{self, ConsoleAccess};
 use crate::consumer_groups::consumer_group_config;
+use crate::cordon::{self, CORDONED_LOG_DIRS};
 use crate::error::ConfigError;
 use crate::http::{HTTP_LISTENERS, HttpAddress, HttpSecurityConfig, http_addresses};
 use crate::keys;
@@ -15,6 +17,7 @@ use crate::layers::Layers;
 use crate::listeners::{ListenerConfig, ListenerKeys, Listeners};
 use crate::node::check_node_id;
 use crate::roles::QuorumConfig;
+use crate::schema_registry::SchemaRegistryConfig;
 use crate::secret::Secret;
 use crate::security::{SecurityConfig, listener_prefix};
 use crate::settings::{ClientSecurity, ConsumerGroupConfig, ListenerLimits};
@@ -55,18 +58,30 @@ macro_rules! broker_config {
             pub inter_broker_listener_name: String,
             /// `log.dirs`, or `log.dir` when that is absent.
             pub log_dirs: Vec<PathBuf>,
+            /// Those of `log_dirs` that `cordoned.log.dirs` names.
+            pub cordoned_log_dirs: Vec<PathBuf>,
             /// `max.connections.per.ip.overrides`: connections that single addresses may hold open; names
             /// are resolved.
             pub max_connections_per_ip_overrides: BTreeMap<IpAddr, i32>,
             /// `http.listeners`: where the HTTP port listens.
             pub http_listeners: Vec<HttpAddress>,
+            /// `http.console.access`.
+            pub http_console_access: ConsoleAccess,
+            /// `http.console.principal`.
+            pub http_console_principal: Option<String>,
             /// The other `http.*` keys.
             pub http_security: HttpSecurityConfig,
+            /// `schema.registry.*`.
+            pub schema_registry: SchemaRegistryConfig,
             /// Defaults of topic configurations that the broker's own keys set, by the topic's key; for
             /// [`LogConfig::from_overrides`].
             pub topic_defaults: BTreeMap<&'static str, String>,
             /// `group.consumer.*` and `group.coordinator.rebalance.protocols`.
             pub consumer_groups: ConsumerGroupConfig,
+            /// The keys of share groups and their coordinator.
+            pub share: ShareConfig,
+            /// `group.streams.*`.
+            pub streams: StreamsConfig,
             /// `ssl.*` and `sasl.*`, for each listener.
             pub security: SecurityConfig,
             /// `max.connections` and `max.connection.creation.rate` of single listeners, by name.
@@ -106,9 +121,15 @@ macro_rules! broker_config {
                     listeners: listeners.broker,
                     controller_listeners: listeners.controller,
                     inter_broker_listener_name: listeners.inter_broker_name,
+                    cordoned_log_dirs: cordon::cordoned(layers.text(CORDONED_LOG_DIRS), &log_dirs),
                     log_dirs,
                     consumer_groups: consumer_group_config(layers)?,
                     authorizer: authorizer_config(layers)?,
+                    http_console_access: console::access(layers),
+                    http_console_principal: console::principal(layers),
+                    schema_registry: SchemaRegistryConfig::from_layers(layers)?,
+                    share: ShareConfig::from_layers(layers)?,
+                    streams: StreamsConfig::from_layers(layers)?,
                     inter_broker_security: ClientSecurity::default(),
                     controller_security: ClientSecurity::default(),
                 };
@@ -185,9 +206,7 @@ impl BrokerConfig {
                 "a value no greater than replica.lag.time.max.ms is expected",
             ));
         }
-        crate::SchemaRegistryConfig::from_layers(layers)?;
-        ShareConfig::from_layers(layers)?;
-        StreamsConfig::from_layers(layers).map(drop)
+        Ok(())
     }
 }
 
@@ -314,7 +333,7 @@ fn topic_defaults(
         }
         other => ConfigError::Conflict(other.to_string()),
     };
-    let defaults = LogConfig::unchecked_defaults(|key| layers.text(key)).map_err(own_error)?;
+    let defaults = LogConfig::defaults_from_broker(|key| layers.text(key)).map_err(own_error)?;
     for key in TOPIC_CONFIG_KEYS {
         if let Some(Err(error)) = defaults.get(key.name).map(|text| key.parse(text)) {
             objections.push(Objection {

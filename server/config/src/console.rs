@@ -1,7 +1,8 @@
 //! What the console may do, and as whom.
 
+use crate::BrokerConfig;
 use crate::error::Findings;
-use crate::{BrokerConfig, StaticConfig};
+use crate::layers::Layers;
 
 const ACCESS: &str = "http.console.access";
 const PRINCIPAL: &str = "http.console.principal";
@@ -27,36 +28,32 @@ impl ConsoleAccess {
     }
 }
 
-impl StaticConfig {
-    /// `http.console.access`.
-    #[doc(hidden)]
-    pub fn console_access(&self) -> ConsoleAccess {
-        let given = self.entries().get(ACCESS).map_or("", |text| text.trim());
-        let mut levels = [ConsoleAccess::Read, ConsoleAccess::Write].into_iter();
-        let named = levels.find(|level| level.name().eq_ignore_ascii_case(given));
-        named.unwrap_or(ConsoleAccess::Overview)
-    }
+pub(crate) fn access(layers: &Layers<'_>) -> ConsoleAccess {
+    let given = layers.text(ACCESS).map_or("", str::trim);
+    let mut levels = [ConsoleAccess::Read, ConsoleAccess::Write].into_iter();
+    let named = levels.find(|level| level.name().eq_ignore_ascii_case(given));
+    named.unwrap_or(ConsoleAccess::Overview)
+}
 
-    /// `http.console.principal`.
-    #[doc(hidden)]
-    pub fn console_principal(&self) -> Option<&str> {
-        let given = self.entries().get(PRINCIPAL).map(|text| text.trim());
-        given.filter(|text| !text.is_empty())
-    }
+pub(crate) fn principal(layers: &Layers<'_>) -> Option<String> {
+    let given = layers.text(PRINCIPAL).map(str::trim);
+    given.filter(|text| !text.is_empty()).map(str::to_owned)
+}
 
+impl BrokerConfig {
     /// A console that reads or writes needs a principal exactly if there is an authorizer.
-    pub(crate) fn judge_console(&self, config: &BrokerConfig, findings: &mut Findings) {
-        let access = self.console_access();
+    pub(crate) fn judge_console(&self, findings: &mut Findings) {
+        let access = self.http_console_access;
         if access == ConsoleAccess::Overview {
             return;
         }
-        if config.http_listeners.is_empty() {
+        if self.http_listeners.is_empty() {
             let warning = format!("{ACCESS} has no effect without http.listeners");
             return findings.warnings.push(warning);
         }
         let switch = format!("{ACCESS}={}", access.name());
-        let given = self.console_principal();
-        let refusal = principal_refusal(config, "console", &switch, PRINCIPAL, given);
+        let given = self.http_console_principal.as_deref();
+        let refusal = principal_refusal(self, "console", &switch, PRINCIPAL, given);
         findings.refusals.extend(refusal);
     }
 }

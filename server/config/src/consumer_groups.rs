@@ -255,7 +255,9 @@ pub(crate) mod tests {
         );
         assert_eq!(change("max.connections"), Ok(()));
         assert_eq!(
-            config.validate_for_node(scope, &entries, &entries, &none),
+            config
+                .after_change(scope, &entries, &entries, &none)
+                .map(drop),
             Ok(())
         );
         let now = config.apply(&entries, &none);

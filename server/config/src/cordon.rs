@@ -33,11 +33,11 @@ pub(crate) fn cordoned(value: Option<&str>, log_dirs: &[PathBuf]) -> Vec<PathBuf
     log_dirs.iter().filter(is_named).cloned().collect()
 }
 
-/// The directories that the file cordons.
-pub(crate) fn at_start(
+/// Refuses a value in the file that the broker cannot follow.
+pub(crate) fn check_at_start(
     base: &StaticConfig,
     config: &BrokerConfig,
-) -> Result<Vec<PathBuf>, ConfigError> {
+) -> Result<(), ConfigError> {
     let value = value(base.entries());
     if check(value, None, config).is_err() {
         // Not the reason of `check`, which quotes parts of what a config provider may have given.
@@ -45,7 +45,7 @@ pub(crate) fn at_start(
         let error = ConfigError::invalid(CORDONED_LOG_DIRS, value.unwrap_or_default(), expected);
         return Err(base.explain(error));
     }
-    Ok(cordoned(value, &config.log_dirs))
+    Ok(())
 }
 
 /// Refuses a `value` that a broker cannot follow. Entries that `stored` has already pass: their directory may have
@@ -101,7 +101,7 @@ mod tests {
     }
 
     fn in_effect(config: &DynamicConfig) -> String {
-        let dirs = config.cordoned_log_dirs();
+        let dirs = &config.current().cordoned_log_dirs;
         Vec::from_iter(dirs.iter().map(|dir| dir.display().to_string())).join(",")
     }
 
@@ -137,8 +137,11 @@ mod tests {
         let stored = set("/gone,/b");
         config.apply(&none, &stored);
         assert_eq!(in_effect(&config), "/b");
-        let change =
-            |value| config.validate_for_node(DynamicScope::Broker, &set(value), &none, &stored);
+        let change = |value| {
+            config
+                .after_change(DynamicScope::Broker, &set(value), &none, &stored)
+                .map(drop)
+        };
         assert_eq!(change("/gone,/b"), Ok(()));
         assert_eq!(change("/gone,/a"), Ok(()));
         assert!(change("/gone,/x").is_err_and(|error| error.ends_with(": /x")));

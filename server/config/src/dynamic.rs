@@ -2,9 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
 use highwater_types::log_config::topic_config_key;
@@ -23,14 +21,9 @@ use crate::protection::{Protection, is_unresolved_secret};
 use crate::reconfiguration::{
     LISTENER_KEYS, check_listeners, check_restrictions, has_listener, without_listeners,
 };
-use crate::share::ShareConfig;
 use crate::static_config::StaticConfig;
 use crate::stray_keys::listener_warnings;
-use crate::streams::StreamsConfig;
 use crate::{consumer_groups, share, streams};
-
-const CLEANER_THREADS: &str = "log.cleaner.threads";
-const MIN_FREE_BYTES: &str = "log.dir.min.free.bytes";
 
 /// Whom a change at run time concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,22 +40,21 @@ pub struct DynamicConfig {
     base: StaticConfig,
     /// What `base` gives by itself.
     started: Arc<BrokerConfig>,
+    snapshot: ArcSwap<Snapshot>,
+}
+
+/// All that a change replaces, in one step.
+#[derive(Debug)]
+struct Snapshot {
+    config: Arc<BrokerConfig>,
     /// How the stored entries for this broker, and those for all, differ from what is in effect.
-    corrections: ArcSwap<[Corrections; 2]>,
-    cleaner_threads: AtomicUsize,
-    min_free_bytes: AtomicI64,
-    cordoned_log_dirs: ArcSwap<Vec<PathBuf>>,
-    current: ArcSwap<BrokerConfig>,
-    share: ArcSwap<ShareConfig>,
-    streams: ArcSwap<StreamsConfig>,
+    corrections: [Corrections; 2],
 }
 
 /// What some overrides would put into effect.
 struct Built {
     config: BrokerConfig,
     objections: Vec<Objection>,
-    share: ShareConfig,
-    streams: StreamsConfig,
 }
 
 impl DynamicConfig {
@@ -76,59 +68,22 @@ impl DynamicConfig {
     /// # Errors
     /// Those of [`BrokerConfig::from_static`].
     pub fn new(base: StaticConfig) -> Result<Self, ConfigError> {
-        let current = ArcSwap::from_pointee(BrokerConfig::from_static(&base)?);
-        let layers = Layers(vec![base.entries()]);
-        let share = ArcSwap::from_pointee(ShareConfig::from_layers(&layers)?);
-        let streams = ArcSwap::from_pointee(StreamsConfig::from_layers(&layers)?);
-        let cordoned_log_dirs = ArcSwap::from_pointee(cordon::at_start(&base, &current.load())?);
-        let cleaner_threads = AtomicUsize::new(layers.get(CLEANER_THREADS)?);
-        let min_free_bytes = AtomicI64::new(layers.get(MIN_FREE_BYTES)?);
+        let started = Arc::new(BrokerConfig::from_static(&base)?);
+        cordon::check_at_start(&base, &started)?;
+        let snapshot = ArcSwap::from_pointee(Snapshot {
+            config: Arc::clone(&started),
+            corrections: Default::default(),
+        });
         Ok(DynamicConfig {
             base,
-            started: current.load_full(),
-            corrections: ArcSwap::default(),
-            cleaner_threads,
-            min_free_bytes,
-            cordoned_log_dirs,
-            current,
-            share,
-            streams,
+            started,
+            snapshot,
         })
     }
 
     /// The configuration in effect.
     pub fn current(&self) -> Arc<BrokerConfig> {
-        self.current.load_full()
-    }
-
-    /// The settings of share groups in effect.
-    #[doc(hidden)]
-    pub fn share(&self) -> Arc<ShareConfig> {
-        self.share.load_full()
-    }
-
-    /// The settings of Streams groups in effect.
-    #[doc(hidden)]
-    pub fn streams(&self) -> Arc<StreamsConfig> {
-        self.streams.load_full()
-    }
-
-    /// `log.cleaner.threads` in effect.
-    #[doc(hidden)]
-    pub fn cleaner_threads(&self) -> usize {
-        self.cleaner_threads.load(Ordering::Relaxed)
-    }
-
-    /// `log.dir.min.free.bytes` in effect.
-    #[doc(hidden)]
-    pub fn min_free_bytes(&self) -> i64 {
-        self.min_free_bytes.load(Ordering::Relaxed)
-    }
-
-    /// Those of `log.dirs` that get no new replicas.
-    #[doc(hidden)]
-    pub fn cordoned_log_dirs(&self) -> Arc<Vec<PathBuf>> {
-        self.cordoned_log_dirs.load_full()
+        Arc::clone(&self.snapshot.load().config)
     }
 
     /// The names of the listeners that a dynamic config has added, moved or removed.
@@ -169,31 +124,26 @@ impl DynamicConfig {
             Corrections::between(all_brokers, &kept.all_brokers),
         ];
         corrections.iter().for_each(Corrections::warn);
-        self.corrections.store(Arc::new(corrections));
-        self.apply_cordon(&kept.this_broker);
-        match self.layers(&kept).get(CLEANER_THREADS) {
-            Ok(threads) => self.cleaner_threads.store(threads, Ordering::Relaxed),
-            Err(error) => {
-                tracing::error!(%error, "cannot apply the new value of {CLEANER_THREADS}; keeping the current number of cleaner threads")
-            }
-        }
-        match self.layers(&kept).get(MIN_FREE_BYTES) {
-            Ok(bytes) => self.min_free_bytes.store(bytes, Ordering::Relaxed),
-            Err(error) => tracing::error!(%error, "cannot apply the new value of {MIN_FREE_BYTES}"),
-        }
-        match built.map_or_else(|| self.build(&kept, this_broker), Ok) {
+        let before = self.current();
+        let config = match built.map_or_else(|| self.build(&kept, this_broker), Ok) {
             Ok(built) => {
                 for Objection { error, .. } in built.objections {
                     tracing::warn!(%error, "the stored dynamic broker configuration is in effect, although a request to set it now \
                          would be rejected");
                 }
-                self.current.store(Arc::new(built.config));
-                self.share.store(Arc::new(built.share));
-                self.streams.store(Arc::new(built.streams));
+                Arc::new(built.config)
             }
-            Err(error) => tracing::error!(%error, "dynamic broker configuration has no effect"),
-        }
-        let (config, entries) = (self.current(), self.over_base(this_broker));
+            Err(error) => {
+                tracing::error!(%error, "dynamic broker configuration has no effect");
+                Arc::clone(&before)
+            }
+        };
+        self.snapshot.store(Arc::new(Snapshot {
+            config: Arc::clone(&config),
+            corrections,
+        }));
+        self.report_cordon(&kept.this_broker, &before, &config);
+        let entries = self.over_base(this_broker);
         let protection = Protection {
             entries: &entries,
             config: &config,
@@ -217,21 +167,20 @@ impl DynamicConfig {
         &self,
         this_broker: &BTreeMap<String, String>,
     ) -> Result<(), ConfigError> {
-        let in_effect = self.corrections.load()[0].correct(this_broker);
+        let in_effect = self.snapshot.load().corrections[0].correct(this_broker);
         let layers = Layers(vec![&in_effect, self.base.entries()]);
         check_restrictions(this_broker, &layers, &self.current(), |name| {
             has_listener(&self.started, name)
         })
     }
 
-    fn apply_cordon(&self, this_broker: &Entries) {
+    fn report_cordon(&self, this_broker: &Entries, before: &BrokerConfig, now: &BrokerConfig) {
         let value = cordon::value(this_broker).or(cordon::value(self.base.entries()));
-        let config = self.current();
-        if let Err(error) = cordon::check(value, None, &config) {
+        if let Err(error) = cordon::check(value, None, now) {
             tracing::warn!(error, "a part of {CORDONED_LOG_DIRS} has no effect");
         }
-        let dirs = Arc::new(cordon::cordoned(value, &config.log_dirs));
-        if self.cordoned_log_dirs.swap(Arc::clone(&dirs)) != dirs {
+        let dirs = &now.cordoned_log_dirs;
+        if *dirs != before.cordoned_log_dirs {
             tracing::info!(?dirs, "the cordoned log directories have changed");
         }
     }
@@ -246,9 +195,10 @@ impl DynamicConfig {
     /// have moved since they were set.
     fn usable(&self, all_brokers: &Entries, this_broker: &Entries) -> Overrides {
         let mut usable = Overrides::usable(all_brokers, this_broker);
-        let of_consumers = self.current().consumer_groups.assignment_interval;
-        let of_shares = self.share().groups.assignment_interval;
-        let of_streams = self.streams().assignment_interval;
+        let current = self.current();
+        let of_consumers = current.consumer_groups.assignment_interval;
+        let of_shares = current.share.groups.assignment_interval;
+        let of_streams = current.streams.assignment_interval;
         for (key, bounds) in [
             (consumer_groups::ASSIGNMENT_INTERVAL, of_consumers),
             (share::ASSIGNMENT_INTERVAL, of_shares),
@@ -283,12 +233,7 @@ impl DynamicConfig {
                 |name: &str| has_listener(&config, name) && !has_listener(&self.started, name);
             check_restrictions(stored, &layers, &config, is_added)?;
         }
-        Ok(Built {
-            config,
-            objections,
-            share: ShareConfig::from_layers(&layers)?,
-            streams: StreamsConfig::from_layers(&layers)?,
-        })
+        Ok(Built { config, objections })
     }
 
     /// Those of `overrides` that fit together, for judging a request: what has no effect cannot stand in its way.
@@ -442,7 +387,7 @@ impl DynamicConfig {
         &self,
         all_brokers: &BTreeMap<String, String>,
     ) -> Vec<BrokerConfigEntry> {
-        let all_brokers = self.corrections.load()[1].correct(all_brokers);
+        let all_brokers = self.snapshot.load().corrections[1].correct(all_brokers);
         let sources = [(ConfigSource::DynamicDefaultBroker, &*all_brokers)];
         all_brokers
             .keys()
@@ -493,10 +438,11 @@ impl DynamicConfig {
     /// The value in effect for a group that has `text` stored for `key`; `None` if it counts as not set.
     #[doc(hidden)]
     pub fn group_value(&self, key: GroupKey, text: &str) -> Option<String> {
+        let current = self.current();
         let broker = BrokerSettings {
-            consumers: &self.current().consumer_groups,
-            shares: &self.share(),
-            streams: &self.streams(),
+            consumers: &current.consumer_groups,
+            shares: &current.share,
+            streams: &current.streams,
         };
         key.in_effect(text, broker)
     }
@@ -507,8 +453,7 @@ impl DynamicConfig {
         all_brokers: &'a Entries,
         this_broker: &'a Entries,
     ) -> [Cow<'a, Entries>; 2] {
-        let corrections = self.corrections.load();
-        let [of_this, of_all] = &**corrections;
+        let [of_this, of_all] = &self.snapshot.load().corrections;
         [of_this.correct(this_broker), of_all.correct(all_brokers)]
     }
 

@@ -9,7 +9,6 @@ pub const INITIAL_RECORDS: &str = "initial.records";
 
 /// An entry of `initial.records`: `PATH` or `TOPIC=PATH`. Options such as `:key-field=id` stay at the end of the path.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct InitialRecords {
     /// `None` if the names of the files say it.
     pub topic: Option<String>,

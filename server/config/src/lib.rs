@@ -12,7 +12,6 @@ mod bitnami_variables;
 mod broker_config;
 #[doc(hidden)]
 pub mod client_metrics;
-mod compat;
 mod console;
 mod consumer_groups;
 mod container;
@@ -65,7 +64,6 @@ pub use authorizer::{AuthorizerConfig, STANDARD_AUTHORIZER};
 #[doc(hidden)]
 pub use bitnami_variables::is_yes;
 pub use broker_config::BrokerConfig;
-pub use compat::validate_group_settings;
 #[doc(hidden)]
 pub use console::ConsoleAccess;
 #[doc(hidden)]

@@ -10,7 +10,6 @@ const PROCESS_MEMORY: &str = "process.memory.max.bytes";
 
 /// A part of the memory that clients can make a node hold. Each has a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Budget {
     pub key: &'static str,
     /// The default is the memory divided by this.

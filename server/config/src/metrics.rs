@@ -1,14 +1,6 @@
 //! The keys that choose what `/metrics` shows.
 
-use crate::layers::Layers;
-use crate::{ConfigError, StaticConfig};
-
-const CONFLUENT_NAMES: &str = "metrics.confluent.names.enable";
-const PER_PARTITION: &str = "metrics.per.partition.enable";
-const MAX_GROUP_OFFSETS: &str = "metrics.max.group.offsets";
-
-#[cfg(test)]
-pub(crate) const KEYS: [&str; 3] = [CONFLUENT_NAMES, PER_PARTITION, MAX_GROUP_OFFSETS];
+use crate::BrokerConfig;
 
 /// What a scrape shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,18 +13,13 @@ pub struct MetricsConfig {
     pub max_group_offsets: usize,
 }
 
-impl StaticConfig {
+impl BrokerConfig {
     /// The `metrics.*` keys.
-    ///
-    /// # Errors
-    /// When a value is not allowed.
-    #[doc(hidden)]
-    pub fn metrics(&self) -> Result<MetricsConfig, ConfigError> {
-        let layers = Layers(vec![self.entries()]);
-        Ok(MetricsConfig {
-            has_confluent_names: layers.get(CONFLUENT_NAMES)?,
-            is_per_partition: layers.get(PER_PARTITION)?,
-            max_group_offsets: layers.get(MAX_GROUP_OFFSETS)?,
-        })
+    pub fn metrics(&self) -> MetricsConfig {
+        MetricsConfig {
+            has_confluent_names: self.metrics_confluent_names_enable,
+            is_per_partition: self.metrics_per_partition_enable,
+            max_group_offsets: usize::try_from(self.metrics_max_group_offsets).unwrap_or(0),
+        }
     }
 }

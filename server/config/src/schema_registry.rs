@@ -8,7 +8,7 @@ use crate::console::principal_refusal;
 use crate::error::{ConfigError, Findings};
 use crate::http::{HttpAddress, HttpLogin, basic_login, http_addresses, https_places};
 use crate::layers::Layers;
-use crate::{BrokerConfig, HttpSecurityConfig, StaticConfig};
+use crate::{BrokerConfig, HttpSecurityConfig};
 
 /// The key that switches the registry on.
 pub const REGISTRY_LISTENERS: &str = "schema.registry.listeners";
@@ -19,8 +19,7 @@ const LEVEL: &str = "schema.registry.compatibility.level";
 const MAX_BYTES: &str = "schema.registry.max.bytes";
 
 /// The values of `schema.registry.*`.
-#[derive(Clone)]
-#[non_exhaustive]
+#[derive(Clone, PartialEq)]
 pub struct SchemaRegistryConfig {
     /// Empty if the registry is off.
     pub listeners: Vec<HttpAddress>,
@@ -126,15 +125,6 @@ impl SchemaRegistryConfig {
                  {REGISTRY_LISTENERS} only on brokers"
             ));
         }
-    }
-}
-
-impl StaticConfig {
-    /// Reads `schema.registry.*`, and fails if an address is malformed.
-    #[doc(hidden)]
-    pub fn schema_registry(&self) -> Result<SchemaRegistryConfig, ConfigError> {
-        SchemaRegistryConfig::from_layers(&Layers(vec![self.entries()]))
-            .map_err(|error| self.explain(error))
     }
 }
 

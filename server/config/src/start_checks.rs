@@ -25,8 +25,8 @@ impl StaticConfig {
             config,
         };
         protection.judge(&mut findings);
-        self.judge_console(config, &mut findings);
-        self.schema_registry()?.judge(config, &mut findings);
+        config.judge_console(&mut findings);
+        config.schema_registry.judge(config, &mut findings);
         self.judge_memory(config, &mut findings);
         findings.refusals.extend(self.given.unresolved_secrets());
         findings

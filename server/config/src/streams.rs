@@ -32,8 +32,7 @@ pub(crate) mod group {
     pub(crate) const ASSIGNOR: &str = "streams.assignor.name";
 }
 
-/// The broker's settings for Streams groups. [`DynamicConfig::streams`](crate::DynamicConfig::streams) has those in
-/// effect.
+/// The broker's settings for Streams groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamsConfig {
     /// Whether `group.coordinator.rebalance.protocols` names `streams`.
@@ -233,7 +232,7 @@ pub(crate) mod tests {
             max_warmup_replicas: 9,
             rack_aware_tags: vec!["zone".to_owned(), "rack".to_owned()],
         };
-        assert_eq!(*config(CHANGED).expect("valid").streams(), expected);
+        assert_eq!(config(CHANGED).expect("valid").current().streams, expected);
         assert!(StreamsConfig::default().is_enabled);
     }
 
@@ -289,7 +288,7 @@ pub(crate) mod tests {
                 .contains("less than or equal")
         );
         config.apply(&entries, &Entries::new());
-        assert_eq!(config.streams().assignment_interval.default, 15_000);
+        assert_eq!(config.current().streams.assignment_interval.default, 15_000);
     }
 
     #[test]

@@ -166,6 +166,10 @@ fn crash_at_each_step(work: fn(&LogManager, &Disk), check: fn(&Disk)) -> u32 {
     (0..200).find(is_beyond_last).expect("it ends")
 }
 
+fn flush_dirs(logs: &LogManager) {
+    (0..logs.dir_count()).for_each(|dir| logs.run_flush(dir, 0));
+}
+
 #[test]
 fn a_crash_at_any_step_of_a_move_leaves_one_whole_log() {
     let steps = crash_at_each_step(
@@ -329,7 +333,7 @@ fn a_move_to_a_disk_that_loses_writes_fails() {
 #[test]
 fn a_lost_write_takes_the_log_offline_whatever_happens_next() {
     let next_steps: [fn(&LogManager, &Disk); 4] = [
-        |logs, _| logs.run_flush(0),
+        |logs, _| flush_dirs(logs),
         |logs, _| assert!(logs.get(&name()).expect("online").flush().is_err()),
         // The segment that takes its place would not know of the lost bytes.
         |logs, _| assert!(logs.get(&name()).expect("online").truncate_to(4).is_err()),
@@ -353,7 +357,7 @@ fn a_lost_write_takes_the_log_offline_whatever_happens_next() {
 fn an_idle_log_closes_its_files_but_not_before_the_disk_has_their_bytes() {
     let is_whole = |logs: &LogManager, disk: &Disk| {
         append_large(logs);
-        (0..3).for_each(|_| logs.run_flush(0));
+        (0..3).for_each(|_| flush_dirs(&logs));
         let open = std::fs::read_dir("/proc/self/fd")
             .expect("listed")
             .flatten();

@@ -148,7 +148,7 @@ mod tests {
             let entries = [("schema.registry.listeners", url)].into_iter();
             let given = StaticConfig::from_entries(entries.chain(given.split_once('='))).unwrap();
             let config = BrokerConfig::from_static(&given).unwrap();
-            let security = given.schema_registry().unwrap().security(&config);
+            let security = config.schema_registry.security(&config);
             let (_, address) = url.split_once("://").unwrap();
             of_registry(&security, 0, &address.parse().unwrap()).unwrap_or_default()
         };

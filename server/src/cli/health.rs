@@ -89,8 +89,9 @@ pub(super) fn health(arguments: &HealthArguments) -> anyhow::Result<ExitCode> {
         loaded => loaded?,
     };
     let time_limit = Duration::from_millis(arguments.timeout_ms);
-    let registry = config.static_config().schema_registry()?.listeners;
-    within(time_limit, ask_node(&config.current(), &registry, check))?;
+    let config = config.current();
+    let registry = &config.schema_registry.listeners;
+    within(time_limit, ask_node(&config, registry, check))?;
     Ok(print("healthy\n"))
 }
 

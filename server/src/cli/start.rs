@@ -220,7 +220,7 @@ async fn serve(
     let Some(node) = Node::start(config, startup, cancelled).await? else {
         return Ok(ExitCode::SUCCESS);
     };
-    log_registry_exposure(&node)?;
+    log_registry_exposure(&node);
     log_exposure(current, &node, arguments.settings.container);
     print_ready(current, &node, startup.secured, began.elapsed());
     // Set-ups written for Kafka's images and start script wait for its lines.
@@ -274,7 +274,7 @@ fn log_exposure(config: &BrokerConfig, node: &Node, is_container: bool) {
             None => {}
         }
     }
-    let access = node.broker().config.static_config().console_access();
+    let access = node.broker().config.current().http_console_access;
     for (index, address) in node.web().addresses().iter().enumerate() {
         let of_console = exposure::of_console(config, access, address);
         if let Some(warning) = of_console.or_else(|| exposure::of_http(config, index, address)) {
@@ -283,10 +283,10 @@ fn log_exposure(config: &BrokerConfig, node: &Node, is_container: bool) {
     }
 }
 
-fn log_registry_exposure(node: &Node) -> anyhow::Result<()> {
-    let config = &node.broker().config;
-    let given = config.static_config().schema_registry()?;
-    let security = given.security(&config.current());
+fn log_registry_exposure(node: &Node) {
+    let config = node.broker().config.current();
+    let given = &config.schema_registry;
+    let security = given.security(&config);
     loopback::warn_of_http(
         REGISTRY_LISTENERS,
         &given.listeners,
@@ -297,7 +297,6 @@ fn log_registry_exposure(node: &Node) -> anyhow::Result<()> {
             tracing::warn!("{warning}");
         }
     }
-    Ok(())
 }
 
 /// Tells on stdout that the broker is ready; a reader that has gone away does not matter.

@@ -30,7 +30,7 @@ use crate::log_config::LogConfig;
 use crate::producer_state::{BatchMetadata, TxnCheck};
 use crate::record_batch::{
     BatchHeader, Effort, NO_TIMESTAMP, ValidatedBatch, ValidationRules, turn_to_validate,
-    validate_within,
+    validate_produced,
 };
 use crate::segment::Segment;
 use crate::types::{CLUSTER_METADATA_TOPIC, LeaderEpoch};
@@ -64,34 +64,20 @@ impl Log {
         origin: AppendOrigin,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
-        self.append_transactional(records, leader_epoch, origin, TxnCheck::None, now_ms)
-    }
-
-    /// As [`append_as_leader`](Self::append_as_leader), for a batch whose transaction has to pass `check`.
-    ///
-    /// # Errors
-    /// Those of [`Log::append_as_leader`], and the refusals of `check`.
-    pub fn append_transactional(
-        &self,
-        records: &Bytes,
-        leader_epoch: LeaderEpoch,
-        origin: AppendOrigin,
-        check: TxnCheck,
-        now_ms: i64,
-    ) -> Result<AppendInfo, AppendError> {
         let batch = self.validate(records, origin, now_ms, Effort::Unlimited)?;
         let batch = batch.expect("validation with an unlimited budget waits for its turn");
-        let appended = self.append_validated(&[batch], leader_epoch, origin, check, now_ms)?;
+        let appended =
+            self.append_validated(&[batch], leader_epoch, origin, TxnCheck::None, now_ms)?;
         Ok(appended[0].clone())
     }
 
-    /// Validates a produced batch against the topic's settings: the first half of [`Log::append_transactional`], which
+    /// Validates a produced batch against the topic's settings: the first half of [`Log::append_as_leader`], which
     /// holds no lock of the log while it works. It also looks the batch's producer up on disk if that was evicted.
     ///
     /// Returns `None`, with nothing done, if the batch takes more than `effort` allows.
     ///
     /// # Errors
-    /// Those of [`validate_produced`](crate::record_batch::validate_produced).
+    /// Those of [`validate_produced`].
     #[doc(hidden)]
     pub fn validate(
         &self,
@@ -111,19 +97,19 @@ impl Log {
         {
             rules.limits.max_bytes = rules.limits.max_bytes.min(rules.max_message_bytes);
         }
-        let max_record_bytes = config.max_decompressed_message_bytes;
-        validate_within(records, &rules, max_record_bytes, origin, now_ms).map(Some)
+        validate_produced(records, &rules, origin, now_ms).map(Some)
     }
 
     /// Appends batches that [`Log::validate`] of this log has returned: the second half of
-    /// [`Log::append_transactional`].
+    /// [`Log::append_as_leader`].
     ///
     /// The first batch is appended, and with the same write as many of the following ones as need no check of their own
     /// and fit the segment. Returns an entry for each batch that was taken, so at least one unless `batches` is empty.
     /// The caller passes the others again.
     ///
     /// # Errors
-    /// Those of [`Log::append_as_leader`], for the first batch. The others have not been checked then.
+    /// Those of [`Log::append_as_leader`], and the refusals of `check`, for the first batch. The others have not
+    /// been checked then.
     #[doc(hidden)]
     pub fn append_validated(
         &self,

@@ -50,8 +50,8 @@ use crate::errors::StorageError;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::record_batch::compaction::{
-    CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_records, emptied,
-    has_expired, index_records,
+    CompactedBatch, CompactionRules, OffsetMap, TransactionFilter, compact_batch, emptied,
+    has_expired, index_batch,
 };
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, DecompressLimits, verify_crc};
 use crate::segment::list::SegmentList;
@@ -227,7 +227,7 @@ impl OffsetMapBuilder<'_> {
                 if is_expired || header.last_offset() >= start {
                     verify_crc(bytes).map_err(Stop::damage)?;
                 }
-                has_room = index_records(
+                has_room = index_batch(
                     header,
                     bytes,
                     start,
@@ -318,10 +318,10 @@ impl Pass<'_> {
                 // A rewritten batch gets a new checksum, which would hide the damage.
                 verify_crc(bytes).map_err(Stop::damage)?;
                 let is_expired = has_expired(header, rules.now_ms, self.removal_limit);
-                let compacted = compact_records(
+                let compacted = compact_batch(
                     header,
                     bytes,
-                    is_expired,
+                    self.removal_limit,
                     rules,
                     &mut self.transactions,
                     map,

@@ -19,31 +19,13 @@ use crate::types::LeaderEpoch;
 impl Log {
     /// Appends batches as a follower, with the offsets and epochs they have. Batches of an epoch above
     /// `leader_epoch` and all after them are left out, and so is a batch that is cut off.
+    /// `starts_in_gaps` lists, in ascending order, the leader's epochs that begin at offsets which no batch has, since
+    /// the batches cannot tell those starts. A flush that [is owed](Self::is_flush_owed) is left to the caller.
     ///
     /// # Errors
     /// [`AppendError::UnexpectedOffset`] when the batches do not continue the log. What precedes a bad batch may
     /// have been written. When the disk failed, the log is offline from then on, see [`Log::failure`].
     pub fn append_as_follower(
-        &self,
-        records: &Bytes,
-        leader_epoch: LeaderEpoch,
-        now_ms: i64,
-    ) -> Result<AppendInfo, AppendError> {
-        let info = self.append_unflushed_as_follower(records, &[], leader_epoch, now_ms)?;
-        if self.is_flush_owed() {
-            self.flush()?;
-        }
-        Ok(info)
-    }
-
-    /// Like [`Log::append_as_follower`], but leaves a flush that [is owed](Self::is_flush_owed) to the caller.
-    /// `starts_in_gaps` lists, in ascending order, the leader's epochs that begin at offsets which no batch has, since
-    /// the batches cannot tell those starts.
-    ///
-    /// # Errors
-    /// Those of [`Log::append_as_follower`].
-    #[doc(hidden)]
-    pub fn append_unflushed_as_follower(
         &self,
         records: &Bytes,
         starts_in_gaps: &[(LeaderEpoch, i64)],

@@ -24,6 +24,19 @@ pub(super) struct Passes {
     postponed: Mutex<BTreeMap<TopicPartition, Postponed>>,
 }
 
+impl Passes {
+    /// Changes how many may run at a time. Those that are under way go on.
+    pub(super) fn set_threads(&self, threads: usize) {
+        let before = std::mem::replace(&mut self.running.lock().threads, threads);
+        if threads == 0 && before != 0 {
+            tracing::warn!(
+                "log.cleaner.threads=0: no log is compacted, so __consumer_offsets grows without limit"
+            );
+        }
+        self.ended.notify_all();
+    }
+}
+
 /// A pass that has met the floor of free space. Each further one would stop producers for a moment, and fail too.
 #[derive(Debug, Clone, Copy)]
 struct Postponed {
@@ -127,24 +140,6 @@ impl Drop for Pass<'_> {
 }
 
 impl LogManager {
-    /// Changes how many logs are compacted at a time (`log.cleaner.threads`). Passes that are under way go on.
-    #[doc(hidden)]
-    pub fn set_cleaner_threads(&self, threads: usize) {
-        let before = std::mem::replace(&mut self.passes.running.lock().threads, threads);
-        if threads == 0 && before != 0 {
-            tracing::warn!(
-                "log.cleaner.threads=0: no log is compacted, so __consumer_offsets grows without limit"
-            );
-        }
-        self.passes.ended.notify_all();
-    }
-
-    /// Changes how many bytes compaction may read and write in a second
-    /// (`log.cleaner.io.max.bytes.per.second`), also while it runs.
-    pub fn set_cleaner_io_max_bytes_per_second(&self, bytes_per_second: f64) {
-        self.cleaner_throttle.set_rate(bytes_per_second);
-    }
-
     /// Stops compaction for good, as at shutdown. A running pass is aborted and its unfinished segment deleted; the
     /// next start compacts that part again.
     pub fn stop_cleaner(&self) {

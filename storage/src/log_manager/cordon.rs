@@ -8,20 +8,12 @@ use super::LogManager;
 use crate::log_dir::LogDir;
 
 impl LogManager {
-    /// Replaces the set of cordoned log directories, which get no new logs (KIP-1066). Logs that are in them, or are
-    /// being moved there, stay.
-    #[doc(hidden)]
-    pub fn set_cordoned(&self, dirs: &[PathBuf]) {
-        let dirs = dirs.iter().map(|dir| absolute(dir));
-        self.cordoned.store(Arc::new(dirs.collect()));
-    }
-
     /// Whether a log directory is cordoned, and so gets no new logs (KIP-1066). `dir` may be its configured or its
     /// absolute path.
     #[doc(hidden)]
     pub fn is_cordoned(&self, dir: &Path) -> bool {
-        let cordoned = self.cordoned.load();
-        !cordoned.is_empty() && cordoned.contains(&absolute(dir))
+        let cordoned = &self.settings.load().cordoned_log_dirs;
+        cordoned.iter().any(|it| absolute(it) == absolute(dir))
     }
 
     /// The directories in which to try to create a log, in order: `preferred`, then round robin from number `turn`,

@@ -68,6 +68,7 @@ pub use types::{
 
 pub use crate::checkpoint::MetaProperties;
 use crate::errors::StorageError;
+use crate::free_space::Floor;
 use crate::log::open::OpenLog;
 use crate::log::{Log, LogsInUse, Throttle};
 use crate::log_config::LogConfig;
@@ -104,8 +105,6 @@ pub struct LogManager {
     changing: Mutex<()>,
     /// The round-robin counter that picks the directory of the next new log.
     next_dir: AtomicUsize,
-    /// The absolute paths of those of `log.dirs` that get no new logs.
-    cordoned: ArcSwap<Vec<PathBuf>>,
     producer_memory: OnceLock<Arc<ProducerMemory>>,
 }
 
@@ -162,10 +161,10 @@ impl LogManager {
 
     /// A manager of the opened directories `dirs`, with no logs yet.
     fn over(settings: LogManagerSettings, dirs: Vec<Arc<LogDir>>) -> Self {
-        Self {
+        let manager = Self {
             cleaner_throttle: Throttle::new(settings.cleaner_io_max_bytes_per_second),
             moves: Moves::new(settings.move_bytes_per_second),
-            settings: ArcSwap::from_pointee(settings),
+            settings: ArcSwap::from_pointee(settings.clone()),
             data_dir_count: dirs.len(),
             dirs,
             unusable: Vec::new(),
@@ -179,19 +178,27 @@ impl LogManager {
             passes: Passes::default(),
             changing: Mutex::default(),
             next_dir: AtomicUsize::new(0),
-            cordoned: ArcSwap::default(),
             producer_memory: OnceLock::new(),
-        }
+        };
+        manager.reconfigure(settings);
+        manager
     }
 
     /// Puts other settings into effect, from the next sweep, compaction or loading on. The directories stay.
     pub fn reconfigure(&self, settings: LogManagerSettings) {
-        self.set_cleaner_io_max_bytes_per_second(settings.cleaner_io_max_bytes_per_second);
+        let floor = u64::try_from(settings.min_free_bytes).map_or(Floor::Automatic, Floor::Bytes);
+        for log_dir in self.data_dirs() {
+            log_dir.set_floor(floor);
+        }
+        self.cleaner_throttle
+            .set_rate(settings.cleaner_io_max_bytes_per_second);
         self.moves.throttle.set_rate(settings.move_bytes_per_second);
         if let Some(memory) = self.producer_memory.get() {
             (memory.expiration_ms).store(settings.producer_id_expiration_ms, Ordering::Relaxed);
         }
+        let threads = settings.cleaner_threads;
         self.settings.store(Arc::new(settings));
+        self.passes.set_threads(threads);
     }
 
     /// Has the producers of the logs that are opened from now on count against `account`. Only the first call counts.

@@ -5,19 +5,8 @@ use std::path::Path;
 use highwater_types::Room;
 
 use super::LogManager;
-use crate::free_space::Floor;
 
 impl LogManager {
-    /// Sets the space that producers have to leave free in each log directory. 0 is no floor, as before the first call,
-    /// and a negative number chooses it by the disk and the number of logs.
-    #[doc(hidden)]
-    pub fn set_min_free_bytes(&self, bytes: i64) {
-        let floor = u64::try_from(bytes).map_or(Floor::Automatic, Floor::Bytes);
-        for log_dir in self.data_dirs() {
-            log_dir.set_floor(floor);
-        }
-    }
-
     /// Measures the free space of each directory. In one that is full, it removes the files that wait for that, and
     /// tries whether writes succeed again. To be called about once a second.
     #[doc(hidden)]

@@ -39,22 +39,18 @@ impl LogManager {
         moved
     }
 
-    /// Flushes logs whose `flush.ms` is over and segments that were rolled, builds damaged indexes again, and
-    /// closes idle files. Syncs the log directories in which partitions were created or deleted. Takes logs offline
-    /// whose files were removed from outside.
-    pub fn run_flush(&self, now_ms: i64) {
-        (0..self.dir_count()).for_each(|dir| self.run_flush_in(dir, now_ms));
-    }
-
     /// How many directories there are, with that of the metadata log.
     #[doc(hidden)]
     pub fn dir_count(&self) -> usize {
         self.dirs.len()
     }
 
-    /// As [`LogManager::run_flush`], for the directory with this number, so that a slow disk holds up no other.
-    #[doc(hidden)]
-    pub fn run_flush_in(&self, dir: usize, now_ms: i64) {
+    /// Flushes logs whose `flush.ms` is over and segments that were rolled, builds damaged indexes again, and
+    /// closes idle files. Syncs the log directory if partitions were created or deleted. Takes logs offline whose
+    /// files were removed from outside.
+    ///
+    /// Each [directory](Self::dir_count) has a call of its own, by its number, so that a slow disk holds up no other.
+    pub fn run_flush(&self, dir: usize, now_ms: i64) {
         let Some(log_dir) = self.dirs.get(dir) else {
             return;
         };

@@ -23,6 +23,17 @@ fn open(dirs: &[&Path]) -> LogManager {
     .expect("opened")
 }
 
+fn change_settings(logs: &LogManager, change: impl FnOnce(&mut LogManagerSettings)) {
+    let mut settings = LogManagerSettings::clone(&logs.settings.load());
+    change(&mut settings);
+    logs.reconfigure(settings);
+}
+
+/// Runs the periodic flush of every directory.
+fn flush_dirs(logs: &LogManager, now_ms: i64) {
+    (0..logs.dir_count()).for_each(|dir| logs.run_flush(dir, now_ms));
+}
+
 fn tp(topic: &str, partition: i32) -> TopicPartition {
     TopicPartition::new(topic, partition)
 }
@@ -299,7 +310,7 @@ fn a_log_that_cannot_be_written_fails_by_itself_and_is_told_once() {
     });
     assert!(errors.next().is_some(), "the directory is gone");
     assert!(one.failure().is_some());
-    let again = one.append_as_follower(&batch, epoch, NOW_MS);
+    let again = one.append_as_follower(&batch, &[], epoch, NOW_MS);
     assert!(again.is_err(), "for good");
     assert_eq!(*told.lock(), [tp("t", 0)]);
     (0..9).for_each(|_| append(&other));
@@ -339,7 +350,7 @@ fn a_log_that_failed_is_offline_and_leaves_no_clean_mark() {
     assert_eq!(offline.len(), 1);
     assert_eq!(offline[0].0, tp("t", 1));
     // The others go on.
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     logs.run_retention(NOW_MS);
     append(&logs.get(&tp("t", 0)).expect("there"));
     logs.get(&tp("t", 0))

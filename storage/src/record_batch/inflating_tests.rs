@@ -71,6 +71,7 @@ fn compact(batch: &[u8]) -> Result<CompactedBatch, BatchError> {
         &header,
         batch,
         0,
+        false,
         limits,
         &mut filter,
         &mut map
@@ -81,7 +82,7 @@ fn compact(batch: &[u8]) -> Result<CompactedBatch, BatchError> {
         limits,
         producers: Default::default(),
     };
-    compact_batch(&header, batch, &rules, &mut filter, &map)
+    compact_batch(&header, batch, i64::MAX, &rules, &mut filter, &map)
 }
 
 #[test]

@@ -50,7 +50,6 @@ pub use record::{Record, RecordHeader, RecordIter, decode_records};
 
 pub use varint::varint_size_in_bytes;
 
-pub(crate) use validation::validate_within;
 pub use validation::{ValidatedBatch, ValidationRules, validate_produced};
 
 pub(crate) use codec::Turn;

@@ -13,7 +13,7 @@ use super::header::{
 };
 use super::scan::{InflatingSource, ScannedRecord, SliceSource, scan_records};
 use super::stream::RecordStream;
-use crate::errors::{AppendError, RecordError};
+use crate::errors::{AppendError, RecordError, RecordErrorKind};
 use crate::log_config::{CompressionType, LogConfig, MessageTimestampType};
 use crate::types::AppendOrigin;
 
@@ -31,6 +31,8 @@ pub struct ValidationRules {
     pub max_message_bytes: usize,
     /// How far a compressed batch may inflate.
     pub limits: DecompressLimits,
+    /// `max.decompressed.message.bytes`: most bytes of each record of a compressed batch.
+    pub max_record_bytes: usize,
     /// The topic is compacted, so each record needs a key.
     pub requires_key: bool,
     /// `compression.type`; `None` keeps the producer's codec.
@@ -49,6 +51,7 @@ impl From<&LogConfig> for ValidationRules {
         Self {
             max_message_bytes: config.max_message_bytes,
             limits: DecompressLimits::OF_A_LOG,
+            max_record_bytes: config.max_decompressed_message_bytes,
             requires_key: config.cleanup_policy.compact,
             codec: match config.compression_type {
                 CompressionType::Producer => None,
@@ -130,17 +133,6 @@ pub fn validate_produced(
     origin: AppendOrigin,
     now_ms: i64,
 ) -> Result<ValidatedBatch, AppendError> {
-    validate_within(records, rules, usize::MAX, origin, now_ms)
-}
-
-/// As [`validate_produced`], with `max.decompressed.message.bytes` for each record of a compressed batch.
-pub(crate) fn validate_within(
-    records: &Bytes,
-    rules: &ValidationRules,
-    max_record_bytes: usize,
-    origin: AppendOrigin,
-    now_ms: i64,
-) -> Result<ValidatedBatch, AppendError> {
     let size = single_batch_size(records)?;
     let batch = records.slice(..size);
     let header = check_batch(&batch, rules, origin)?;
@@ -166,7 +158,7 @@ pub(crate) fn validate_within(
             scan_records(
                 &mut InflatingSource::new(inflater),
                 &header,
-                max_record_bytes,
+                rules.max_record_bytes,
                 visit,
             )
         }),
@@ -365,20 +357,22 @@ impl RecordCheck {
     #[inline]
     fn record(&mut self, record: ScannedRecord) {
         if self.requires_key && !record.has_key {
-            self.add(record, format_args!("{}", RecordError::NO_KEY));
+            self.add(
+                record,
+                RecordErrorKind::NoKey,
+                format_args!("a record in a compacted topic must have a key"),
+            );
         } else if let Some((earliest, latest)) = self.bounds {
             let timestamp = record.timestamp;
             if timestamp != NO_TIMESTAMP && !(earliest..=latest).contains(&timestamp) {
-                self.has_timestamp_error = true;
-                self.add(
-                    record,
+                self.add(record, RecordErrorKind::Timestamp,
                     format_args!("timestamp {timestamp} is outside the allowed range of {earliest} to {latest}"),
                 );
             }
         } else if self.has_wrong_type {
-            self.has_timestamp_error = true;
             self.add(
                 record,
+                RecordErrorKind::Timestamp,
                 format_args!("a producer may not set the timestamp type LogAppendTime"),
             );
         }
@@ -386,11 +380,13 @@ impl RecordCheck {
 
     #[cold]
     /// Counts the error of `record`, and lists it unless too many are listed already.
-    fn add(&mut self, record: ScannedRecord, message: fmt::Arguments<'_>) {
+    fn add(&mut self, record: ScannedRecord, kind: RecordErrorKind, message: fmt::Arguments<'_>) {
+        self.has_timestamp_error |= kind == RecordErrorKind::Timestamp;
         self.errors_count += 1;
         if self.errors.len() < MAX_RECORD_ERRORS {
             self.errors.push(RecordError {
                 batch_index: record.index as i32,
+                kind,
                 message: message.to_string(),
             });
         }

@@ -20,6 +20,7 @@ pub(super) fn rules() -> ValidationRules {
     ValidationRules {
         max_message_bytes: 1 << 20,
         limits: DecompressLimits::default(),
+        max_record_bytes: usize::MAX,
         requires_key: false,
         codec: None,
         timestamp_type: TimestampType::CreateTime,

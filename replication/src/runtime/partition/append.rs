@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use highwater_host::{aside, clock, task};
-use highwater_storage::record_batch::{RecordBatchBuilder, ValidatedBatch};
+use highwater_storage::record_batch::{Effort, RecordBatchBuilder, ValidatedBatch};
 use highwater_storage::{AppendError, AppendInfo, AppendOrigin, LeaderEpoch, TxnCheck};
 
 use super::role::Partition;
@@ -110,8 +110,10 @@ impl Partition {
             if origin == AppendOrigin::Client {
                 self.check_room_on_followers()?;
             }
-            let info = (self.log).append_transactional(records, epoch, origin, check, now_ms)?;
-            Ok([info])
+            let batch = (self.log).validate(records, origin, now_ms, Effort::Unlimited)?;
+            let infos =
+                (self.log).append_validated(batch.as_slice(), epoch, origin, check, now_ms)?;
+            Ok([infos[0].clone()])
         };
         let ([info], progress) = self.append_with(leader_epoch, acks, records.len(), append)?;
         self.count_appended(std::slice::from_ref(&info));
@@ -262,7 +264,7 @@ impl Partition {
         let append = |epoch| {
             // If the log has grown, a producer's batch already lies behind the hole.
             if log.log_end_offset() == end {
-                log.append_unflushed_as_follower(&batch, &[], epoch, clock::now_ms())?;
+                log.append_as_follower(&batch, &[], epoch, clock::now_ms())?;
             }
             Ok(())
         };

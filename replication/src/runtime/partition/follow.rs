@@ -268,9 +268,9 @@ impl Partition {
                 size_bytes: 0,
             });
         }
-        let info =
-            self.log
-                .append_unflushed_as_follower(records, starts_in_gaps, leader_epoch, now_ms)?;
+        let info = self
+            .log
+            .append_as_follower(records, starts_in_gaps, leader_epoch, now_ms)?;
         let last_epoch = (info.size_bytes > 0)
             .then(|| self.log.latest_epoch())
             .flatten();

@@ -41,7 +41,7 @@ fn a_number_that_misses_the_requirement_of_its_row_is_refused() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 44] = [
+    const READ_BY_HAND: [&str; 42] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
@@ -68,9 +68,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "java.security.auth.login.config",
         "listener.security.protocol.map",
         "listeners",
-        "log.cleaner.threads",
         "log.dir",
-        "log.dir.min.free.bytes",
         "log.dirs",
         "max.connections.per.ip.overrides",
         "process.memory.max.bytes",
@@ -113,7 +111,6 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         .chain(synonyms)
         .chain(BUDGETS.map(|budget| budget.key))
         .chain(crate::authorizer::KEYS)
-        .chain(crate::metrics::KEYS)
         .chain(crate::consumer_groups::tests::KEYS)
         .chain(crate::share::tests::keys())
         .chain(crate::streams::tests::keys())
@@ -297,7 +294,7 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 24] = [
+    const FOLLOWED_BY_A_PART: [&str; 22] = [
         "cordoned.log.dirs",
         "errors.deadletterqueue.auto.create.topics.enable",
         "errors.deadletterqueue.topic.name.prefix",
@@ -310,8 +307,6 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
         "log.cleaner.backoff.ms",
         "log.cleaner.dedupe.buffer.size",
         "log.cleaner.io.max.bytes.per.second",
-        "log.cleaner.threads",
-        "log.dir.min.free.bytes",
         "max.connection.creation.rate",
         "max.connections",
         "max.connections.per.ip",

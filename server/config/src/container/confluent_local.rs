@@ -84,7 +84,6 @@ fn on_host_port(listeners: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::StaticConfig;
 
     /// The broker's listeners as `NAME PORT ADVERTISED`, for variables without their prefix.
     fn listeners(variables: &str) -> Result<String, String> {
@@ -92,7 +91,8 @@ mod tests {
             let (name, value) = it.split_once('=').unwrap();
             (format!("KAFKA_{name}"), value.to_owned())
         });
-        let config = StaticConfig::load_in_container(None, variables, &[]);
+        let config = crate::Sources::read(crate::Origin::Container, None, variables, &[])
+            .and_then(|it| it.config());
         let config = config.map_err(|error| error.to_string())?;
         let config =
             crate::BrokerConfig::from_static(&config).map_err(|error| error.to_string())?;

@@ -232,7 +232,9 @@ fn alter(
     };
     let scope = DynamicScope::AllBrokers;
     config.validate(scope, &after, &BTreeSet::from([key.to_owned()]))?;
-    config.validate_for_node(scope, &after, stored, &map(&[]))
+    config
+        .after_change(scope, &after, stored, &map(&[]))
+        .map(drop)
 }
 
 #[test]

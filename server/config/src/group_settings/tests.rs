@@ -1,5 +1,4 @@
 use super::*;
-use crate::validate_group_settings;
 
 fn validate(settings: &str, previous: &str) -> Result<(), String> {
     let entries = |text: &str| {
@@ -10,7 +9,14 @@ fn validate(settings: &str, previous: &str) -> Result<(), String> {
     };
     let mut config = ConsumerGroupConfig::default();
     config.session_timeout.min = 1;
-    validate_group_settings(&config, &entries(settings), &entries(previous))
+    let (shares, streams) = (ShareConfig::default(), StreamsConfig::default());
+    validate_group(
+        &config,
+        &shares,
+        &streams,
+        &entries(settings),
+        &entries(previous),
+    )
 }
 
 #[test]

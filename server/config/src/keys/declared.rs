@@ -111,7 +111,7 @@ settings! {
         "log.dir": List = "./highwater-data", in_kafka(Some("/tmp/kafka-logs")) => "Directory that holds the data; used when `log.dirs` is not set.";
         "cordoned.log.dirs": List = "", per_broker() => "Directories of `log.dirs` in which no new replicas are placed, or `*` for all of them.";
         "log.dir.failure.timeout.ms" as log_dir_failure_timeout_ms: Long = "30000", at_least(1) => "A broker stops if it cannot report a failed log to the controller for this long.";
-        "log.dir.min.free.bytes": Long = "-1", at_least(-1).cluster_wide() => "Free disk space below which producers' records are refused, so that groups, transactions, deletions and restarts still work. -1 is 64 MiB and 16 KiB for each replica, but at most a quarter of the disk. 0 turns the floor off.";
+        "log.dir.min.free.bytes" as log_dir_min_free_bytes: Long = "-1", at_least(-1).cluster_wide() => "Free disk space below which producers' records are refused, so that groups, transactions, deletions and restarts still work. -1 is 64 MiB and 16 KiB for each replica, but at most a quarter of the disk. 0 turns the floor off.";
         "log.reserve.ahead.bytes" as log_reserve_ahead_bytes: Int = "134217728", at_least(0) => "Maximum disk space that is preallocated ahead of a busy partition's appends; 0 disables preallocation.";
         "log.writeback.bytes" as log_writeback_bytes: Int = "1048576", at_least(0) => "Appended data is written back to disk in chunks of this size; 0 leaves writeback to the operating system.";
         "log.recovery.mark.bytes" as log_recovery_mark_bytes: Int = "1048576", at_least(0) => "Approximate number of bytes per partition that log recovery checks after the broker was killed. A partition is also flushed in the background after 64 times this many bytes. 0 disables both.";
@@ -146,7 +146,7 @@ settings! {
         "log.message.timestamp.before.max.ms": Long = "9223372036854775807", at_least(0).cluster_wide() => "How far in the past a producer's timestamp may be.";
         "log.message.timestamp.after.max.ms": Long = "3600000", at_least(0).cluster_wide() => "How far in the future a producer's timestamp may be.";
         "log.cleaner.enable" as log_cleaner_enable: Boolean = "true" => "Whether the log cleaner, which compacts topics, is enabled.";
-        "log.cleaner.threads": Int = "1", at_least(0).cluster_wide() => "Number of log cleaner threads, each of which compacts one log at a time; 0 disables compaction. The threads share `log.cleaner.dedupe.buffer.size` and `log.cleaner.io.max.bytes.per.second`.";
+        "log.cleaner.threads" as log_cleaner_threads: Int = "1", at_least(0).cluster_wide() => "Number of log cleaner threads, each of which compacts one log at a time; 0 disables compaction. The threads share `log.cleaner.dedupe.buffer.size` and `log.cleaner.io.max.bytes.per.second`.";
         "log.cleaner.dedupe.buffer.size" as log_cleaner_dedupe_buffer_size: Long = "134217728", cluster_wide() => "Memory for the log cleaner's deduplication buffer. The default is at most an eighth of the memory limit.",
             requires |bytes| bytes >= 1 << 20, "at least 1048576 is expected";
         "log.cleaner.io.buffer.size": Int = "524288", at_least(0).cluster_wide().no_counterpart("segments are read through the page cache") => "Memory for the cleaner's input and output.";
@@ -377,9 +377,9 @@ settings! {
         "metrics.num.samples": Int = "2", at_least(1).no_counterpart("Prometheus does the sampling") => "Number of samples kept for a metric.";
         "metrics.sample.window.ms": Long = "30000", at_least(1).no_counterpart("Prometheus does the sampling") => "Length of one sample of a metric.";
         "metrics.recording.level": Text = "INFO", no_counterpart("all metrics are always recorded") => "Recording level that decides which metrics are recorded.";
-        "metrics.confluent.names.enable": Boolean = "false" => "Whether /metrics also exports the metric names that Confluent's dashboards and alerts use. Highwater's own key.";
-        "metrics.per.partition.enable": Boolean = "true" => "Whether /metrics has series for each partition. Highwater's own key.";
-        "metrics.max.group.offsets": Int = "20000", at_least(0) => "Maximum number of committed offsets whose lag a broker shows in /metrics. Groups beyond this limit are omitted. Highwater's own key.";
+        "metrics.confluent.names.enable" as metrics_confluent_names_enable: Boolean = "false" => "Whether /metrics also exports the metric names that Confluent's dashboards and alerts use. Highwater's own key.";
+        "metrics.per.partition.enable" as metrics_per_partition_enable: Boolean = "true" => "Whether /metrics has series for each partition. Highwater's own key.";
+        "metrics.max.group.offsets" as metrics_max_group_offsets: Int = "20000", at_least(0) => "Maximum number of committed offsets whose lag a broker shows in /metrics. Groups beyond this limit are omitted. Highwater's own key.";
     }
     not_supported_yet {
         "metric.reporters": List = "org.apache.kafka.common.metrics.JmxReporter", cluster_wide() => "Classes that report metrics.";

@@ -210,7 +210,9 @@ fn changes_at_run_time_are_judged_too() {
             &entries,
             &BTreeSet::from([key.to_owned()]),
         )?;
-        config.validate_for_node(DynamicScope::Broker, &entries, &none, &none)
+        config
+            .after_change(DynamicScope::Broker, &entries, &none, &none)
+            .map(drop)
     };
     assert!(change("listener.name.tsl.ssl.truststore.location", "narrow.jks").is_err());
     assert!(change("listener.name.next.plain.sasl.jaas.config", "${file:/f:k}").is_err());

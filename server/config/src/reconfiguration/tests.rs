@@ -21,7 +21,7 @@ fn node(text: &str) -> DynamicConfig {
 fn judge(config: &DynamicConfig, text: &str) -> Result<(), String> {
     let (change, none) = (entries(text), Entries::new());
     config.validate(Broker, &change, &change.keys().cloned().collect())?;
-    config.validate_for_node(Broker, &change, &none, &none)
+    config.after_change(Broker, &change, &none, &none).map(drop)
 }
 
 #[test]
@@ -52,12 +52,8 @@ fn every_supported_dynamic_key_is_accepted_and_changes_the_configuration() {
          errors.deadletterqueue.auto.create.topics.enable=true",
     );
     let (config, none) = (node(""), Entries::new());
-    let others = || {
-        let of_logs = (config.cleaner_threads(), config.min_free_bytes());
-        (config.share(), config.streams(), of_logs)
-    };
-    let apply = |all: &Entries, this: &Entries| (config.apply(all, this), others());
-    let before = (config.current(), others());
+    let apply = |all: &Entries, this: &Entries| config.apply(all, this);
+    let before = config.current();
     for key in keys::all()
         .filter(|key| key.support == Support::Active && key.update_mode == UpdateMode::ClusterWide)
     {

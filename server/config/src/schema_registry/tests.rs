@@ -1,4 +1,5 @@
 use super::*;
+use crate::StaticConfig;
 
 const ON: &str = "schema.registry.listeners=:1";
 const AUTHORIZER: &str =
@@ -8,8 +9,9 @@ const AUTHORIZER: &str =
 fn start(given: &str) -> Result<(SchemaRegistryConfig, Vec<String>), ConfigError> {
     let entries = given.split_whitespace();
     let given = StaticConfig::from_entries(entries.map(|it| it.split_once('=').unwrap()))?;
-    let warnings = given.check_protection(&BrokerConfig::from_static(&given)?)?;
-    Ok((given.schema_registry()?, warnings))
+    let config = BrokerConfig::from_static(&given)?;
+    let warnings = given.check_protection(&config)?;
+    Ok((config.schema_registry, warnings))
 }
 
 #[test]
@@ -103,10 +105,10 @@ fn confluents_variables_are_honoured_or_named_and_open_no_port() {
     ] {
         let environment = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
         let given = StaticConfig::load(None, environment, &overrides).unwrap();
-        let registry = given.schema_registry().unwrap();
+        let config = BrokerConfig::from_static(&given).unwrap();
+        let registry = &config.schema_registry;
         assert_eq!(registry.listeners.is_empty(), overrides.is_empty());
         assert_eq!(registry.compatibility_level.as_deref(), level);
-        let config = BrokerConfig::from_static(&given).unwrap();
         let warnings = given.check_protection(&config).unwrap();
         let names = warnings.iter().map(|it| it.split(' ').next().unwrap());
         assert!(

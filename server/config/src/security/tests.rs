@@ -98,7 +98,7 @@ fn at_run_time_a_listener_changes_its_stores_and_nothing_else() {
         let entries = BTreeMap::from([(key.to_owned(), value.to_owned())]);
         let changed = BTreeSet::from([key.to_owned()]);
         config.validate(DynamicScope::Broker, &entries, &changed)?;
-        config.validate_for_node(DynamicScope::Broker, &entries, &none, &none)?;
+        config.after_change(DynamicScope::Broker, &entries, &none, &none)?;
         Ok::<_, String>(config.apply(&none, &entries))
     };
     let error = change("ssl.keystore.location", "new").expect_err("refused");

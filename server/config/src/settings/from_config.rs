@@ -256,9 +256,12 @@ impl BrokerConfig {
                 .as_ref()
                 .filter(|dir| !dir.is_empty())
                 .map(Into::into),
+            cordoned_log_dirs: self.cordoned_log_dirs.clone(),
+            min_free_bytes: self.log_dir_min_free_bytes,
             recovery_threads_per_dir: positive(self.num_recovery_threads_per_data_dir),
             producer_id_expiration_ms: i64::from(self.producer_id_expiration_ms),
             cleaner_enabled: self.log_cleaner_enable,
+            cleaner_threads: positive(self.log_cleaner_threads),
             cleaner_dedupe_buffer_bytes: usize::try_from(self.log_cleaner_dedupe_buffer_size)
                 .unwrap_or(usize::MAX),
             cleaner_io_max_bytes_per_second: self.log_cleaner_io_max_bytes_per_second,

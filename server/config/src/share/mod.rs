@@ -11,7 +11,7 @@ pub use group::{DEAD_LETTER_TOPIC, OffsetReset, ShareGroupSettings};
 use crate::layers::Layers;
 use crate::settings::BoundedMs;
 
-/// The broker's settings for share groups. [`DynamicConfig::share`](crate::DynamicConfig::share) has those in effect.
+/// The broker's settings for share groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareConfig {
     pub groups: ShareGroupConfig,

@@ -72,7 +72,7 @@ fn the_keys_are_read() {
         },
     };
     let config = config(CHANGED).expect("a configuration");
-    assert_eq!(*config.share(), expected);
+    assert_eq!(config.current().share, expected);
     assert_eq!(config.static_config().notices(), []);
 }
 
@@ -120,15 +120,22 @@ fn changes_at_run_time_take_effect_within_the_bounds() {
         let outcome = config.validate(DynamicScope::AllBrokers, &entries, &[key.clone()].into());
         assert_eq!(outcome.is_err(), key == ASSIGNMENT_INTERVAL, "{outcome:?}");
     }
-    assert!(config.share().dead_letters.check_topic("any").is_err());
+    assert!(
+        config
+            .current()
+            .share
+            .dead_letters
+            .check_topic("any")
+            .is_err()
+    );
     config.apply(&entries, &Entries::new());
-    let now = config.share();
+    let now = &config.current().share;
     assert_eq!(now.groups.assignment_interval.default, 15_000);
     assert!(now.dead_letters.creates_topics);
     assert_eq!(now.dead_letters.check_topic("any"), Ok(()));
     assert!(now.dead_letters.check_topic("__consumer_offsets").is_err());
     config.apply(&Entries::new(), &Entries::new());
-    assert_eq!(*config.share(), ShareConfig::default());
+    assert_eq!(config.current().share, ShareConfig::default());
 }
 
 #[test]

@@ -112,11 +112,16 @@ impl ConfigRules for ServerConfigRules {
                 invalid_request("Subscription name can't be empty")
             }
             ResourceType::Group => {
-                let (broker, share) = (self.config.current(), self.config.share());
-                let streams = self.config.streams();
-                validate_group(&broker.consumer_groups, &share, &streams, configs, previous)
-                    .and_then(|()| check_dead_letter_topic(configs, previous))
-                    .map_err(ClusterError::InvalidConfig)
+                let broker = self.config.current();
+                validate_group(
+                    &broker.consumer_groups,
+                    &broker.share,
+                    &broker.streams,
+                    configs,
+                    previous,
+                )
+                .and_then(|()| check_dead_letter_topic(configs, previous))
+                .map_err(ClusterError::InvalidConfig)
             }
             ResourceType::ClientMetrics => {
                 let mut changed = configs.clone();

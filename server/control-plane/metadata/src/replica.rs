@@ -175,9 +175,15 @@ impl MetadataReplica {
             // Left by an earlier attempt, on a disk that was too full even for the truncation.
             self.log().truncate_to(next_offset)?;
         }
-        let appended = self
-            .log()
-            .append_as_follower(batches, LeaderEpoch(epoch), now_ms);
+        let log = self.log();
+        let appended = log
+            .append_as_follower(batches, &[], LeaderEpoch(epoch), now_ms)
+            .and_then(|_| {
+                if log.is_flush_owed() {
+                    log.flush()?;
+                }
+                Ok(())
+            });
         if let Err(error) = appended {
             // A part may be there when a new segment was due in the middle.
             self.log().truncate_to(next_offset)?;

@@ -9,7 +9,6 @@ use crate::stored::{SharePartitionKey, StateSummary, StoredState};
 
 /// Why a request, or its part for one partition, is refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Failure {
     pub error: ResponseError,
     /// The human-readable cause.

@@ -26,7 +26,6 @@ const SESSIONS_IN_ROOM: usize = 16;
 
 /// The member that a session belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct Member {
     pub group_id: Arc<str>,
     /// The id that the client has chosen.
@@ -36,7 +35,6 @@ pub struct Member {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SessionPartition {
     pub id: TopicIdPartition,
     /// Whether the next response includes the partition even without records: it is new in the session, or had an

@@ -56,7 +56,7 @@ pub(crate) struct Protections {
 impl Protections {
     /// Those of `config`, unless the data directories remember more. Changes nothing on disk.
     pub(crate) fn check(config: &DynamicConfig) -> Result<Self> {
-        let (current, now) = (config.current(), Self::of(config)?);
+        let (current, now) = (config.current(), Self::of(config));
         let mut objections = BTreeSet::new();
         for dir in identified(current.log_manager().all_dirs()) {
             match Self::read(&dir) {
@@ -107,8 +107,9 @@ impl Protections {
         Ok(write_atomically(dir, FILE, &text, Durability::Synced)?)
     }
 
-    fn of(config: &DynamicConfig) -> Result<Self> {
-        let (current, registry) = (config.current(), config.static_config().schema_registry()?);
+    fn of(config: &DynamicConfig) -> Self {
+        let current = config.current();
+        let registry = &current.schema_registry;
         let listeners = current.listeners.iter();
         let listeners = listeners.chain(&current.controller_listeners).map(|it| {
             let has_login = current.security.needs_login(&it.name);
@@ -126,11 +127,11 @@ impl Protections {
         if !registry.listeners.is_empty() {
             add(REGISTRY_LISTENERS, &registry.security(&current));
         }
-        Ok(Self {
+        Self {
             authorizer: current.authorizer.is_some(),
             listeners: listeners.collect(),
             http,
-        })
+        }
     }
 
     fn is_open(&self) -> bool {
@@ -204,7 +205,7 @@ mod tests {
         ];
         let entries = entries.iter().map(|word| word.split_once('=').unwrap());
         let given = StaticConfig::from_entries(common.into_iter().chain(entries)).unwrap();
-        Protections::of(&DynamicConfig::new(given).unwrap()).unwrap()
+        Protections::of(&DynamicConfig::new(given).unwrap())
     }
 
     #[test]

@@ -47,11 +47,7 @@ impl LocalRegistry {
 impl BoundRegistry {
     pub(crate) fn bind(config: &DynamicConfig, _: Loopback) -> anyhow::Result<Option<Self>> {
         anyhow::ensure!(
-            config
-                .static_config()
-                .schema_registry()?
-                .listeners
-                .is_empty(),
+            config.current().schema_registry.listeners.is_empty(),
             "schema.registry.listeners needs the Cargo feature schema-registry, which this build lacks"
         );
         Ok(None)

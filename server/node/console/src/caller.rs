@@ -69,7 +69,8 @@ impl<'a> Caller<'a> {
 
     /// The console's principal, on the host of the browser.
     pub(crate) fn of_principal(console: &'a Shared, browser: SocketAddr) -> Self {
-        let principal = console.node.config.static_config().console_principal();
+        let config = console.node.config.current();
+        let principal = config.http_console_principal.as_deref();
         let mut caller = Caller {
             peers: &console.action_peers,
             probes: true,

@@ -170,7 +170,7 @@ fn check_origin(headers: &HeaderMap) -> Result<()> {
 /// all of its own while it is published on 127.0.0.1, where DNS rebinding reaches it.
 fn check_access(console: &Shared, headers: &HeaderMap, needed: ConsoleAccess) -> Result<()> {
     let config = &console.node.config;
-    if config.static_config().console_access() < needed {
+    if config.current().http_console_access < needed {
         return Err(Failure::forbidden(format!(
             "This is switched off. Start the broker with --console, or with http.console.access={}.",
             needed.name()

@@ -58,7 +58,8 @@ pub(crate) fn about(
     no_write: Option<Failure>,
 ) -> Value {
     let node = &caller.console.node;
-    let principal = node.config.static_config().console_principal();
+    let config = node.config.current();
+    let principal = config.http_console_principal.as_deref();
     json!({
         "cluster_id": &**caller.image.cluster_id(),
         "node_id": node.controller.broker_id().0,

@@ -35,8 +35,7 @@ impl InternalTopic {
 
     /// Without its own registry, a node treats `_schemas` like any other topic.
     fn of_node(config: &DynamicConfig) -> impl Iterator<Item = Self> {
-        let registry = config.static_config().schema_registry();
-        let has_registry = registry.is_ok_and(|it| !it.listeners.is_empty());
+        let has_registry = !config.current().schema_registry.listeners.is_empty();
         Self::OF_COORDINATORS
             .into_iter()
             .chain(has_registry.then_some(Self::Schemas))
@@ -59,7 +58,7 @@ impl InternalTopic {
         match self {
             Self::Offsets => config.current().offsets_topic_num_partitions,
             Self::Transactions => config.current().transaction_state_log_num_partitions,
-            Self::ShareState => config.share().coordinator.num_partitions,
+            Self::ShareState => config.current().share.coordinator.num_partitions,
             Self::Schemas => 1,
         }
     }
@@ -78,7 +77,7 @@ impl InternalTopic {
             ),
             Self::ShareState => (
                 "share.coordinator.state.topic.replication.factor",
-                config.share().coordinator.replication_factor,
+                config.current().share.coordinator.replication_factor,
             ),
         };
         config.is_set_at_start(key).then_some(factor)
@@ -131,7 +130,8 @@ impl InternalTopic {
         config: &DynamicConfig,
         factor: i16,
     ) -> Vec<(&'static str, String)> {
-        let (current, share) = (config.current(), config.share().coordinator);
+        let current = config.current();
+        let share = current.share.coordinator;
         // Kafka's default of 2, unless one stopped broker would then block writes.
         let fitting = (i32::from(factor) - 1).clamp(1, 2);
         let of_broker = current.topic_defaults.get("min.insync.replicas");

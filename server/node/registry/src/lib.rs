@@ -75,10 +75,9 @@ impl BoundRegistry {
     /// `None` if `schema.registry.listeners` is empty.
     ///
     /// # Errors
-    /// When a setting is invalid, or an address cannot be bound.
+    /// When an address cannot be bound.
     pub fn bind(config: &DynamicConfig, loopback: Loopback) -> io::Result<Option<Self>> {
-        let settings = config.static_config();
-        let config = settings.schema_registry().map_err(io::Error::other)?;
+        let config = config.current().schema_registry.clone();
         let sockets = WebSockets::bind_for(REGISTRY_LISTENERS, &config.listeners, loopback)?;
         Ok((!config.listeners.is_empty()).then_some(Self { config, sockets }))
     }

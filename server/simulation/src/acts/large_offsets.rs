@@ -78,7 +78,7 @@ fn advance_logs(
         let configs = image.topic_configs(&log.topic_partition().topic);
         let policy = configs.and_then(|configs| configs.get("cleanup.policy"));
         if policy.is_some_and(|policy| policy.contains("compact")) {
-            log.append_unflushed_as_follower(&header, &[(epoch, 0)], epoch, now_ms())?;
+            log.append_as_follower(&header, &[(epoch, 0)], epoch, now_ms())?;
             log.set_high_watermark(offset);
         } else {
             log.truncate_fully_and_start_at(offset - 1)?;

@@ -67,7 +67,7 @@ impl Secured {
             self.hosts
                 .extend([listener.advertised_host.clone(), listener.host.clone()]);
         }
-        let (registry, given) = (given.schema_registry()?, given.entries());
+        let (registry, given) = (&config.schema_registry, given.entries());
         let web = config.http_listeners.iter().chain(&registry.listeners);
         self.hosts.extend(web.map(|http| http.host.clone()));
         self.hosts

@@ -146,14 +146,14 @@ fn repeated_noise(value_bytes: usize) -> Vec<u8> {
 fn compact(batch: &[u8]) -> Result<CompactedBatch, BatchError> {
     let (header, limits) = (BatchHeader::parse(batch)?, DecompressLimits::default());
     let (mut map, mut filter) = (OffsetMap::new(MIB), TransactionFilter::default());
-    assert!(index_batch(&header, batch, 0, limits, &mut filter, &mut map).unwrap());
+    assert!(index_batch(&header, batch, 0, false, limits, &mut filter, &mut map).unwrap());
     let rules = CompactionRules {
         now_ms: 1,
         delete_retention_ms: 0,
         limits,
         producers: Default::default(),
     };
-    compact_batch(&header, batch, &rules, &mut filter, &map)
+    compact_batch(&header, batch, i64::MAX, &rules, &mut filter, &map)
 }
 
 #[test]

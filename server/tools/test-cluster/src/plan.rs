@@ -173,7 +173,8 @@ impl Plan {
 
     /// The URL scheme and the first port of the brokers' schema registries, if the settings ask for them.
     pub(crate) fn registry(&self) -> anyhow::Result<Option<(&'static str, u16)>> {
-        let registry = self.sample_config()?.schema_registry()?;
+        let registry =
+            highwater_config::BrokerConfig::from_static(&self.sample_config()?)?.schema_registry;
         let has_tls = !registry.https.is_empty();
         let scheme = if has_tls { "https" } else { "http" };
         match &registry.listeners[..] {

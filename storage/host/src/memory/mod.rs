@@ -32,7 +32,6 @@ const MAX_AGE_MS: i64 = 10;
 /// What a request does to the state. As memory fills, these are refused in this order, so that a flood of new names
 /// stops no client that is at work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Growth {
     /// A new group, transactional id, producer or partition.
     New,

@@ -216,7 +216,7 @@ impl Run {
             offset = header.next_offset();
         }
         self.log
-            .append_as_follower(&fetched.into(), LeaderEpoch(self.epoch), self.now_ms)
+            .append_as_follower(&fetched.into(), &[], LeaderEpoch(self.epoch), self.now_ms)
             .expect("appended");
     }
 
@@ -286,7 +286,7 @@ impl Run {
     fn flush(&mut self) {
         match self.random.below(2) {
             0 => self.log.flush().expect("flushed"),
-            _ => self.logs.run_flush(self.now_ms),
+            _ => self.logs.run_flush(0, self.now_ms),
         }
         println!("flush below {}", self.log.recovery_point());
         self.logs.write_checkpoints().expect("written");

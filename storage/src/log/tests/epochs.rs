@@ -84,7 +84,7 @@ fn a_repair_keeps_epochs_whose_batches_were_compacted_away() {
     let log = fixture.open();
     let batches =
         [(0, 0), (20, 2), (21, 3), (22, 3)].map(|(offset, epoch)| replicated(offset, epoch));
-    log.append_as_follower(&batches.concat().into(), LeaderEpoch(3), NOW_MS)
+    log.append_as_follower(&batches.concat().into(), &[], LeaderEpoch(3), NOW_MS)
         .expect("appended");
     log.close().expect("closed");
     let path = fixture.dir().join("leader-epoch-checkpoint");
@@ -103,7 +103,7 @@ fn epochs_that_begin_in_gaps_are_stored_with_the_batches_that_follow_them() {
     let starts = [(1, 5), (2, 10), (3, 25), (4, 30), (6, 35)];
     let starts = starts.map(|(epoch, at)| (LeaderEpoch(epoch), at));
     // The last batch is of a later epoch than the follower's, and is left out.
-    log.append_unflushed_as_follower(&batches.concat().into(), &starts, LeaderEpoch(5), NOW_MS)
+    log.append_as_follower(&batches.concat().into(), &starts, LeaderEpoch(5), NOW_MS)
         .expect("appended");
     let stored = [(0, 0), (1, 5), (2, 10), (3, 25), (4, 30)];
     assert_eq!(entries(&log), stored);
@@ -139,7 +139,7 @@ fn the_checkpoint_is_forced_to_disk_with_each_epoch_once_one_may_begin_in_a_gap(
     let other = Fixture::new(compacted());
     let copy = other.open();
     let (batch, epoch) = (replicated(5, 1).into(), LeaderEpoch(1));
-    copy.append_unflushed_as_follower(&batch, &[(epoch, 0)], epoch, NOW_MS)
+    copy.append_as_follower(&batch, &[(epoch, 0)], epoch, NOW_MS)
         .expect("appended");
     assert!(is_on_disk(&copy) && is_synced_in(&copy, 2));
 }
@@ -149,7 +149,7 @@ fn a_refused_fetch_leaves_no_epoch_behind() {
     let fixture = stopped(700);
     let log = fixture.open_with(true, 80);
     let batches = [replicated(80, 4), replicated(81, 5), replicated(3, 5)];
-    log.append_as_follower(&batches.concat().into(), LeaderEpoch(5), NOW_MS)
+    log.append_as_follower(&batches.concat().into(), &[], LeaderEpoch(5), NOW_MS)
         .expect_err("refused");
     assert_eq!(entries(&log), [(0, 0), (1, 20), (4, 50)]);
 }
@@ -160,7 +160,7 @@ fn an_epoch_that_continues_after_an_empty_one_keeps_its_start() {
     let log = fixture.open_with(true, 80);
     log.assign_epoch_start(LeaderEpoch(5), 80)
         .expect("assigned");
-    log.append_as_follower(&replicated(80, 4).into(), LeaderEpoch(6), NOW_MS)
+    log.append_as_follower(&replicated(80, 4).into(), &[], LeaderEpoch(6), NOW_MS)
         .expect("appended");
     assert_eq!(entries(&log), [(0, 0), (1, 20), (4, 50)]);
 }
@@ -192,7 +192,7 @@ fn the_last_epoch_outlasts_the_loss_of_the_deleted_records() {
     let segment = files(&fixture.dir(), ".log").remove(0);
     let flushed = std::fs::read(&segment).expect("read");
     let batches = [replicated(80, 5), replicated(81, 5)].concat();
-    log.append_as_follower(&batches.into(), LeaderEpoch(5), NOW_MS)
+    log.append_as_follower(&batches.into(), &[], LeaderEpoch(5), NOW_MS)
         .expect("appended");
     log.set_high_watermark(82);
     log.increment_log_start_offset(82).expect("deleted");

@@ -45,7 +45,7 @@ fn replicate_all(log: &Log) {
 
 fn replicate(log: &Log, producer_id: i64, sequence: i32) {
     let batch = placed(&numbered(producer_id, sequence), log.log_end_offset(), 0);
-    (log.append_as_follower(&batch.into(), LeaderEpoch(0), NOW_MS)).expect("appended");
+    (log.append_as_follower(&batch.into(), &[], LeaderEpoch(0), NOW_MS)).expect("appended");
 }
 
 fn assert_retries_are_recognised(log: &Log, end_offset: i64) {
@@ -65,7 +65,7 @@ fn retries_are_recognised_after_a_failover_a_merge_a_crash_and_a_clean_restart()
             replicate_all(&log);
         }
         assert_retries_are_recognised(&log, 2 * PRODUCERS);
-        logs.run_flush(NOW_MS);
+        logs.run_flush(0, NOW_MS);
         assert!((1..=5).contains(&files(&log.dir(), ".evicted").len()));
         assert_retries_are_recognised(&log, 2 * PRODUCERS);
         if run == 1 {
@@ -108,7 +108,7 @@ fn a_truncated_batch_of_an_evicted_producer_is_stored_again() {
         let root = tempfile::tempdir().expect("a directory");
         let (logs, log) = start(root.path());
         replicate_all(&log);
-        logs.run_flush(NOW_MS);
+        logs.run_flush(0, NOW_MS);
         if end_offset == 0 {
             log.truncate_fully_and_start_at(0).expect("emptied");
         } else {
@@ -173,7 +173,7 @@ fn idle_producers_are_recognised_until_they_expire() {
     assert_eq!((evicted, log.producer_count()), ([0, 1], 0));
     assert_retries_are_recognised(&log, 2);
     log.expire_producers(NOW_MS + DAY_MS, DAY_MS);
-    logs.run_flush(NOW_MS + DAY_MS);
+    logs.run_flush(0, NOW_MS + DAY_MS);
     assert!(files(&log.dir(), ".evicted").is_empty());
     assert!(!append(&log, &numbered(0, 9)).expect("appended").duplicate);
 }
@@ -210,7 +210,7 @@ fn an_evicted_producer_with_old_timestamps_is_known_until_the_next_check_for_exp
     log.expire_producers(NOW_MS, DAY_MS);
     append(&log, &backdated(0, 0)).expect("appended");
     evict_only_producer(&log);
-    logs.run_flush(NOW_MS);
+    logs.run_flush(0, NOW_MS);
     assert!(append(&log, &backdated(0, 0)).expect("a retry").duplicate);
     log.expire_producers(NOW_MS, DAY_MS);
     assert!(!log.knows_producer(0, NOW_MS));
@@ -230,10 +230,10 @@ fn an_evicted_state_does_not_return_when_a_later_one_with_an_older_timestamp_exp
             (logs, log) = start(root.path());
         }
         log.expire_producers(NOW_MS, DAY_MS);
-        logs.run_flush(NOW_MS);
+        logs.run_flush(0, NOW_MS);
         assert!(!append(&log, &backdated(0, 2)).expect("appended").duplicate);
         log.expire_producers(NOW_MS + DAY_MS, DAY_MS);
-        logs.run_flush(NOW_MS + DAY_MS);
+        logs.run_flush(0, NOW_MS + DAY_MS);
         assert!(!log.knows_producer(0, NOW_MS + DAY_MS));
         for suffix in [".evicted", ".evicted.expected"] {
             assert!(files(&log.dir(), suffix).is_empty());

@@ -76,7 +76,7 @@ fn assert_offline(log: &Log) {
         "{error}"
     );
     let error = log
-        .append_as_follower(&batch(90, 1), LeaderEpoch(0), NOW_MS)
+        .append_as_follower(&batch(90, 1), &[], LeaderEpoch(0), NOW_MS)
         .expect_err("offline");
     assert!(
         matches!(&error, AppendError::Storage(error) if is_offline(error)),

@@ -78,13 +78,18 @@ impl Broker {
             Arc::new(Disk::default()),
             tempfile::tempdir().expect("a directory"),
         );
+        let settings = LogManagerSettings {
+            log_dirs: vec![root.path().to_owned()],
+            recovery_threads_per_dir: 1,
+            min_free_bytes: -1,
+            ..LogManagerSettings::default()
+        };
         let broker = Self {
             _entered: highwater_host::enter(Arc::<Disk>::clone(&disk)),
             disk,
-            logs: open_manager(root.path()),
+            logs: LogManager::open(settings).expect("opened"),
             root,
         };
-        broker.logs.set_min_free_bytes(-1);
         broker.set_free(300 * MIB);
         broker
     }
@@ -106,7 +111,7 @@ impl Broker {
 fn takes(log: &Log, origin: AppendOrigin) -> bool {
     let appended = if origin == AppendOrigin::Replication {
         let records = placed(&batch(0, 1), log.log_end_offset(), 0).into();
-        log.append_as_follower(&records, LeaderEpoch(0), NOW_MS)
+        log.append_as_follower(&records, &[], LeaderEpoch(0), NOW_MS)
     } else {
         log.append_as_leader(&batch(0, 1), LeaderEpoch(0), origin, NOW_MS)
     };
@@ -236,10 +241,10 @@ fn a_replica_is_not_moved_below_the_floor() {
     let [from, to] = ["a", "b"].map(|name| broker.root.path().join(name));
     let settings = LogManagerSettings {
         log_dirs: vec![from.clone(), to.clone()],
+        min_free_bytes: -1,
         ..LogManagerSettings::default()
     };
     let logs = LogManager::open(settings).expect("opened");
-    logs.set_min_free_bytes(-1);
     let name = TopicPartition::new("orders", 0);
     let log = logs.get_or_create(&name, Some(TopicId::random()), LogConfig::default(), NOW_MS);
     let log = log.expect("created");

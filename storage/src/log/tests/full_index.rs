@@ -30,7 +30,7 @@ fn filled(fixture: &Fixture, per_append: usize) -> Log {
     let log = fixture.open();
     let batches: Vec<_> = (0..COUNT).map(record).collect();
     for part in batches.chunks(per_append) {
-        log.append_as_follower(&part.concat().into(), LeaderEpoch(0), NOW_MS)
+        log.append_as_follower(&part.concat().into(), &[], LeaderEpoch(0), NOW_MS)
             .expect("appended");
     }
     log.roll(&mut log.writer.lock(), &fixture.config, NOW_MS)

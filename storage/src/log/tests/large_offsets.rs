@@ -18,7 +18,7 @@ fn fetched(offsets: &[i64]) -> Bytes {
 }
 
 fn copy(log: &Log, offsets: &[i64]) -> Result<AppendInfo, AppendError> {
-    log.append_as_follower(&fetched(offsets), LeaderEpoch(0), NOW_MS)
+    log.append_as_follower(&fetched(offsets), &[], LeaderEpoch(0), NOW_MS)
 }
 
 fn open_log(logs: &LogManager) -> Arc<Log> {

@@ -51,7 +51,7 @@ fn state(log: &Log) -> String {
 fn copy_anew(log: &Log) {
     log.begin_new_copy(2, 100).expect("begun");
     let first = placed(&keyed(&[(1, Some(1))]), 2, 0);
-    log.append_as_follower(&first.into(), LeaderEpoch(3), NOW_MS)
+    log.append_as_follower(&first.into(), &[], LeaderEpoch(3), NOW_MS)
         .expect("appended");
 }
 

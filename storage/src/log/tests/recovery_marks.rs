@@ -118,7 +118,7 @@ fn a_truncated_log_is_marked_again_without_appends() {
     let _entered = Machine::enter();
     let node = marked();
     node.log.truncate_to(30).expect("truncated");
-    node.logs.run_flush(NOW_MS);
+    node.logs.run_flush(0, NOW_MS);
     node.run_upkeep();
     let node = node.kill_and_start(|segment| change(segment, 10, VALUE));
     assert_eq!(node.log.active_producers()[0].last_sequence, 29);
@@ -131,7 +131,7 @@ fn after_a_power_cut_a_busy_log_is_read_from_its_last_checkpoint() {
     for _ in 0..3 {
         node.logs.write_checkpoints().expect("written");
         node.produce(260);
-        node.logs.run_flush(NOW_MS);
+        node.logs.run_flush(0, NOW_MS);
     }
     assert_eq!(files(&node.log.dir(), ".snapshot").len(), 2);
     machine.boots.store(1, Relaxed);

@@ -34,7 +34,7 @@ fn space_comes_back_however_a_segment_ends() {
     let endings: [fn(&Node); 8] = [
         |node| {
             node.roll();
-            node.logs.run_flush(NOW_MS);
+            node.logs.run_flush(0, NOW_MS);
         },
         |node| node.logs.close(1).expect("closed"),
         |node| node.log.truncate_to(30).expect("truncated"),
@@ -72,9 +72,9 @@ fn an_idle_log_gives_its_space_back_and_keeps_its_records_and_age() {
     let Some(node) = busy() else { return };
     let modified = || fs::modified(&files(&node.log.dir(), ".log")[0]).expect("a time");
     let before = modified();
-    node.logs.run_flush(NOW_MS);
+    node.logs.run_flush(0, NOW_MS);
     assert!(reserved(node.root.path()) > 0);
-    node.logs.run_flush(NOW_MS + 5000);
+    node.logs.run_flush(0, NOW_MS + 5000);
     assert_eq!((reserved(node.root.path()), modified()), (0, before));
     node.produce(20);
     assert!(reserved(node.root.path()) > 0);
@@ -88,7 +88,7 @@ fn space_that_a_crash_left_comes_back() {
     node.roll();
     node.produce(1);
     let node = node.kill_and_start(|_| {});
-    node.logs.run_flush(NOW_MS);
+    node.logs.run_flush(0, NOW_MS);
     assert_eq!(reserved(node.root.path()), 0);
     assert_eq!(read_all(&node.log, 0).len(), 61);
 }
@@ -116,7 +116,7 @@ fn a_slow_log_reserves_nothing() {
     let node = Node::start(SETTINGS);
     for period in 0..20 {
         node.produce(1);
-        node.logs.run_flush(NOW_MS + 5000 * period);
+        node.logs.run_flush(0, NOW_MS + 5000 * period);
     }
     assert_eq!(machine.reservations.load(Relaxed), 0);
 }

@@ -43,7 +43,7 @@ fn a_truncation_writes_none_of_its_files_anew() {
         for batch in [data, end] {
             let batch = batch.build().expect("a batch");
             let batch = placed(&batch, log.log_end_offset(), 0).into();
-            log.append_as_follower(&batch, LeaderEpoch(0), NOW_MS)
+            log.append_as_follower(&batch, &[], LeaderEpoch(0), NOW_MS)
                 .expect("appended");
         }
     };

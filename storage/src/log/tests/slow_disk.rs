@@ -53,7 +53,7 @@ fn no_append_waits_for_a_flush_a_checkpoint_compaction_or_retention() {
     });
     node.produce(300);
     let waits = waits_during(&node, || {
-        node.logs.run_flush(NOW_MS);
+        node.logs.run_flush(0, NOW_MS);
         node.logs.write_checkpoints().expect("written");
         assert!(pass(&node.log, NOW_MS));
         node.log.increment_log_start_offset(290).expect("moved");

@@ -29,8 +29,24 @@ pub(super) fn write(
         .transactional();
     builder.append(NOW_MS, Some(&[key]), Some(b"value"));
     let batch = builder.build().expect("a batch");
-    log.append_transactional(&batch, LeaderEpoch(0), AppendOrigin::Client, check, NOW_MS)
-        .map(|info| info.base_offset)
+    append_checked(log, &batch, AppendOrigin::Client, check)
+}
+
+/// Returns the base offset.
+fn append_checked(
+    log: &Log,
+    batch: &Bytes,
+    origin: AppendOrigin,
+    check: TxnCheck,
+) -> Result<i64, AppendError> {
+    let batch = log.validate(
+        batch,
+        origin,
+        NOW_MS,
+        crate::record_batch::Effort::Unlimited,
+    )?;
+    let appended = log.append_validated(batch.as_slice(), LeaderEpoch(0), origin, check, NOW_MS)?;
+    Ok(appended[0].base_offset)
 }
 
 fn marker((id, epoch): Producer, is_commit: bool) -> Bytes {
@@ -50,14 +66,7 @@ pub(super) fn end(
     version: i16,
 ) -> Result<(), AppendError> {
     let (batch, check) = (marker(producer, is_commit), TxnCheck::for_marker(version));
-    log.append_transactional(
-        &batch,
-        LeaderEpoch(0),
-        AppendOrigin::Coordinator,
-        check,
-        NOW_MS,
-    )
-    .map(drop)
+    append_checked(log, &batch, AppendOrigin::Coordinator, check).map(drop)
 }
 
 /// Moves the high watermark to the end, and gives the last stable offset.

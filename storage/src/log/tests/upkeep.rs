@@ -196,7 +196,7 @@ fn all_of_it_can_be_turned_off() {
         recovery_mark_bytes: 0,
     });
     node.produce(300);
-    node.logs.run_flush(NOW_MS);
+    node.logs.run_flush(0, NOW_MS);
     assert!(machine.written_back.lock().is_empty() && files(&node.log.dir(), "-mark").is_empty());
     assert_eq!(
         (

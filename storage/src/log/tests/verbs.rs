@@ -187,7 +187,7 @@ fn a_follower_takes_offsets_and_epochs_as_they_are() {
     let fixture = Fixture::new(small_segments());
     let log = fixture.open();
     let info = log
-        .append_as_follower(&bytes, LeaderEpoch(2), NOW_MS)
+        .append_as_follower(&bytes, &[], LeaderEpoch(2), NOW_MS)
         .expect("appended");
     assert_eq!(
         (info.base_offset, info.last_offset, info.records_count),
@@ -199,7 +199,7 @@ fn a_follower_takes_offsets_and_epochs_as_they_are() {
         Some((LeaderEpoch(0), 6))
     );
     assert!(matches!(
-        log.append_as_follower(&bytes, LeaderEpoch(5), NOW_MS),
+        log.append_as_follower(&bytes, &[], LeaderEpoch(5), NOW_MS),
         Err(AppendError::UnexpectedOffset(_))
     ));
     let rest = leader
@@ -207,7 +207,7 @@ fn a_follower_takes_offsets_and_epochs_as_they_are() {
         .read(9, 1 << 20, 12, true)
         .expect("readable")
         .records;
-    log.append_as_follower(&rest, LeaderEpoch(5), NOW_MS)
+    log.append_as_follower(&rest, &[], LeaderEpoch(5), NOW_MS)
         .expect("appended");
     assert_eq!(read_all(&log, 0), read_all(&leader.0, 0));
     log.truncate_to(9).expect("truncated");
@@ -422,8 +422,9 @@ fn a_follower_flushes_a_batch_that_compaction_has_emptied() {
     let log = fixture.open();
     let header = RecordBatchBuilder::new().base_offset(7).leader_epoch(0);
     let header = header.last_offset_delta(0).build().expect("a batch");
-    log.append_as_follower(&header, LeaderEpoch(0), NOW_MS)
+    log.append_as_follower(&header, &[], LeaderEpoch(0), NOW_MS)
         .expect("appended");
+    log.flush_owed().expect("flushed");
     assert_eq!(log.synced_offset(), 8);
 }
 

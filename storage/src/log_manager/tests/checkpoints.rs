@@ -82,12 +82,12 @@ fn new_partitions_share_one_sync_of_the_log_directory() {
         assert_eq!(syncs(), usize::from(number == 0));
         assert_eq!(disk.take_syncs_of(&log.dir()).len(), 1);
     }
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     assert_eq!(syncs(), 0);
     create(&logs, &tp("t", 5));
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     assert_eq!(syncs(), 1);
     logs.delete(&tp("t", 5), NOW_MS).expect("deleted");
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     assert_eq!(syncs(), 1);
 }

@@ -8,6 +8,10 @@ fn three_dirs() -> ([tempfile::TempDir; 3], LogManager) {
     (dirs, logs)
 }
 
+fn cordon(logs: &LogManager, dirs: &[PathBuf]) {
+    change_settings(logs, |it| it.cordoned_log_dirs = dirs.to_vec());
+}
+
 #[test]
 fn new_logs_are_spread_over_the_directories_that_are_not_cordoned() {
     let (dirs, logs) = three_dirs();
@@ -15,12 +19,12 @@ fn new_logs_are_spread_over_the_directories_that_are_not_cordoned() {
         let places = Vec::from_iter((0..6).map(|index| create(&logs, &tp(topic, index)).log_dir()));
         (dirs.each_ref()).map(|dir| places.iter().filter(|place| *place == dir.path()).count())
     };
-    logs.set_cordoned(&[dirs[1].path().to_owned()]);
+    cordon(&logs, &[dirs[1].path().to_owned()]);
     assert_eq!(counts("one"), [3, 0, 3]);
-    logs.set_cordoned(&dirs.each_ref().map(|dir| dir.path().to_owned()));
+    cordon(&logs, &dirs.each_ref().map(|dir| dir.path().to_owned()));
     assert_eq!(counts("all"), [2, 2, 2]);
     assert_eq!(counts("one"), [3, 0, 3], "logs that exist stay");
-    logs.set_cordoned(&[]);
+    cordon(&logs, &[]);
     assert_eq!(counts("none"), [2, 2, 2]);
 }
 
@@ -33,14 +37,14 @@ fn a_directory_that_was_asked_for_before_it_was_cordoned_is_passed_over() {
         assert!(matches!(refused, Err(MoveError::NoLog)));
     }
     assert_eq!(create(&logs, &tp("t", 0)).log_dir(), wanted);
-    logs.set_cordoned(&[wanted.to_owned()]);
+    cordon(&logs, &[wanted.to_owned()]);
     assert_ne!(create(&logs, &tp("t", 1)).log_dir(), wanted);
 }
 
 #[test]
 fn the_metadata_log_is_created_in_its_directory_although_that_is_cordoned() {
     let (dirs, logs) = three_dirs();
-    logs.set_cordoned(&[dirs[0].path().to_owned()]);
+    cordon(&logs, &[dirs[0].path().to_owned()]);
     let log = create(&logs, &tp(CLUSTER_METADATA_TOPIC, 0));
     assert_eq!(log.log_dir(), dirs[0].path());
 }

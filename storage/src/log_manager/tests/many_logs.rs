@@ -53,7 +53,7 @@ fn in_file(dir: &Path, name: &'static str) -> Option<i64> {
 }
 
 fn make_idle(manager: &LogManager) {
-    (1..4).for_each(|period| manager.run_flush(NOW_MS + period * PERIOD_MS));
+    (1..4).for_each(|period| flush_dirs(&manager, NOW_MS + period * PERIOD_MS));
     assert!(manager.logs().iter().all(|log| log.is_idle()));
     manager.write_checkpoints().expect("written");
 }
@@ -177,7 +177,7 @@ fn a_log_is_not_idle_while_records_wait_for_flush_ms() {
         ..LogConfig::default()
     });
     append(&log);
-    (1..=10).for_each(|period| manager.run_flush(NOW_MS + period * PERIOD_MS));
+    (1..=10).for_each(|period| flush_dirs(&manager, NOW_MS + period * PERIOD_MS));
     assert_eq!(log.recovery_point(), 1);
 }
 
@@ -253,7 +253,7 @@ fn many_logs_that_are_due_are_flushed_on_several_threads_and_each_directory_by_i
         append(&log);
     }
     let _host = highwater_host::enter(Arc::new(Meeting::default()));
-    manager.run_flush_in(1, NOW_MS + 1);
+    manager.run_flush(1, NOW_MS + 1);
     for log in manager.logs() {
         assert_eq!(log.recovery_point() == 1, log.log_dir() == dirs[1].path());
     }
@@ -275,11 +275,11 @@ fn as_many_logs_are_compacted_at_a_time_as_there_are_threads() {
     }
     let sizes = || BTreeSet::from_iter(manager.logs().iter().map(|log| log.size_in_bytes()));
     let before = sizes();
-    manager.set_cleaner_threads(0);
+    change_settings(&manager, |it| it.cleaner_threads = 0);
     manager.run_cleaners(Duration::from_secs(1));
     assert_eq!(sizes(), before);
 
-    manager.set_cleaner_threads(2);
+    change_settings(&manager, |it| it.cleaner_threads = 2);
     let _host = highwater_host::enter(Arc::new(Meeting::default()));
     manager.run_cleaners(Duration::from_secs(1));
     assert!(sizes().last() < before.first());

@@ -15,7 +15,7 @@ fn empty(dir: &Path) {
 
 fn sweep_until_idle(logs: &LogManager, log: &Log) {
     for turn in 1..10 {
-        logs.run_flush(NOW_MS + turn * 60_000);
+        flush_dirs(&logs, NOW_MS + turn * 60_000);
     }
     assert!(log.is_idle());
 }
@@ -40,7 +40,7 @@ fn a_log_in_use_fails_with_the_next_sweep() {
         let [lost, kept] = [0, 1].map(|index| create(&logs, &tp("t", index)));
         [&lost, &kept].into_iter().for_each(|log| append(log));
         lose(dir.path());
-        logs.run_flush(NOW_MS);
+        flush_dirs(&logs, NOW_MS);
         assert!(lost.failure().is_some(), "{case}");
         append(&kept);
     }
@@ -56,7 +56,7 @@ fn an_idle_log_fails_when_its_folder_or_log_directory_goes() {
         append(&log);
         sweep_until_idle(&logs, &log);
         lose(dir.path());
-        logs.run_flush(NOW_MS);
+        flush_dirs(&logs, NOW_MS);
         assert!(log.failure().is_some(), "{case}");
     }
 }
@@ -69,10 +69,10 @@ fn an_idle_log_is_not_looked_at_until_it_is_used() {
     sweep_until_idle(&logs, &log);
     std::fs::remove_file(log.dir().join(SEGMENT)).expect("removed");
     create(&logs, &tp("t", 1));
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     assert!(log.failure().is_none());
     log.note_use();
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     assert!(log.failure().is_some());
 }
 
@@ -92,9 +92,9 @@ fn a_log_directory_that_was_emptied_gets_no_new_logs() {
     let [dir, other] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
     std::fs::write(dir.path().join("meta.properties"), "").expect("written");
     let logs = open(&[dir.path(), other.path()]);
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     empty(dir.path());
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     for index in 0..2 {
         assert_eq!(create(&logs, &tp("t", index)).log_dir(), other.path());
     }
@@ -111,7 +111,7 @@ fn what_the_broker_does_to_its_files_is_no_loss() {
     std::thread::scope(|scope| {
         scope.spawn(|| {
             while !is_done.load(Ordering::Relaxed) {
-                logs.run_flush(NOW_MS);
+                flush_dirs(&logs, NOW_MS);
             }
         });
         let changes = scope.spawn(|| {
@@ -145,7 +145,7 @@ fn what_the_broker_does_to_its_files_is_no_loss() {
     ] {
         std::fs::remove_file(dir.path().join(name)).expect("removed");
     }
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     assert!(logs.offline_partitions().is_empty());
 }
 
@@ -167,7 +167,7 @@ fn a_node_needs_its_metadata_log_and_one_log_directory() {
         create(&logs, &tp(CLUSTER_METADATA_TOPIC, 0));
         logs.check_needed_dirs().expect("all is there");
         lost.iter().for_each(|name| remove(&root.path().join(name)));
-        (0..2).for_each(|dir| logs.run_flush_in(dir, NOW_MS));
+        (0..2).for_each(|dir| logs.run_flush(dir, NOW_MS));
         assert_eq!(logs.check_needed_dirs().is_ok(), can_go_on, "{lost:?}");
     }
 }
@@ -178,7 +178,7 @@ fn nothing_is_written_to_an_emptied_log_directory() {
     std::fs::write(dir.path().join("meta.properties"), "").expect("written");
     let logs = open(&[dir.path(), other.path()]);
     (0..2).for_each(|index| append(&create(&logs, &tp("t", index))));
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     empty(dir.path());
     logs.write_checkpoints().expect("the others are written");
     logs.delete(&tp("t", 0), NOW_MS).expect("deleted");
@@ -196,10 +196,10 @@ fn a_closed_segment_fails_its_log_only_once_a_read_misses_it() {
     sweep_until_idle(&logs, &log);
     std::fs::remove_file(log.dir().join(SEGMENT)).expect("removed");
     append(&log);
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     assert!(log.failure().is_none());
     log.read(0, 1000, i64::MAX, true).expect_err("it is gone");
-    logs.run_flush(NOW_MS);
+    flush_dirs(&logs, NOW_MS);
     assert!(log.failure().is_some());
 }
 

@@ -94,14 +94,10 @@ pub struct CompressionCodec {
 impl CompressionCodec {
     /// Levels of `compression.gzip.level`; -1 is the default.
     pub const GZIP_LEVELS: std::ops::RangeInclusive<i32> = 1..=9;
-    /// Kafka's -1 for gzip: what zlib takes as default, level 6.
-    pub const GZIP_DEFAULT_LEVEL: i32 = -1;
     /// Levels of `compression.lz4.level`.
     pub const LZ4_LEVELS: std::ops::RangeInclusive<i32> = 1..=17;
     /// Kafka's default level of lz4, which stands for the fast compressor.
     pub const LZ4_DEFAULT_LEVEL: i32 = 9;
-    /// Levels of `compression.zstd.level`.
-    pub const ZSTD_LEVELS: std::ops::RangeInclusive<i32> = -131_072..=22;
     /// Kafka's default level of zstd.
     pub const ZSTD_DEFAULT_LEVEL: i32 = 3;
 }

@@ -80,31 +80,12 @@ pub enum CompactedBatch {
 
 /// Notes the latest offset of each key in a batch. Records before `start_offset` are left out, so are
 /// control records and those of aborted transactions. Gives `false` when the map is full: the second
-/// phase must end with the batch before this one, or keep what the map has not seen.
+/// phase must end with the batch before this one, or keep what the map has not seen. With
+/// `all_tombstones` the tombstones before `start_offset` are noted too.
 ///
 /// # Errors
 /// A batch that cannot be read; the log must not be compacted then.
 pub fn index_batch(
-    header: &BatchHeader,
-    batch: &[u8],
-    start_offset: i64,
-    limits: DecompressLimits,
-    transactions: &mut TransactionFilter,
-    map: &mut OffsetMap,
-) -> Result<bool, BatchError> {
-    index_records(
-        header,
-        batch,
-        start_offset,
-        false,
-        limits,
-        transactions,
-        map,
-    )
-}
-
-/// As [`index_batch`]; with `all_tombstones` the tombstones before `start_offset` are noted too.
-pub(crate) fn index_records(
     header: &BatchHeader,
     batch: &[u8],
     start_offset: i64,
@@ -132,37 +113,26 @@ pub(crate) fn index_records(
     Ok(true)
 }
 
+/// Whether the tombstones or the marker of a batch may go: its delete horizon has passed, and it lies below `limit`.
+pub(crate) fn has_expired(header: &BatchHeader, now_ms: i64, limit: i64) -> bool {
+    header.last_offset() < limit && header.delete_horizon_ms().is_some_and(|at| at <= now_ms)
+}
+
 /// Compacts one batch: drops aborted records, those whose key has a later offset in `map`, and expired tombstones and
 /// markers. Returns whether the batch is kept as it is, dropped, or replaced by a rewritten one. Batches must come in
-/// the order of the log, from its start.
+/// the order of the log, from its start. Nothing expires from `removal_limit` on.
 ///
 /// # Errors
 /// A batch that cannot be read; the log must not be compacted then.
 pub fn compact_batch(
     header: &BatchHeader,
     batch: &[u8],
+    removal_limit: i64,
     rules: &CompactionRules,
     transactions: &mut TransactionFilter,
     map: &OffsetMap,
 ) -> Result<CompactedBatch, BatchError> {
-    let is_past_horizon = has_expired(header, rules.now_ms, i64::MAX);
-    compact_records(header, batch, is_past_horizon, rules, transactions, map)
-}
-
-/// Whether the tombstones or the marker of a batch may go: its delete horizon has passed, and it lies below `limit`.
-pub(crate) fn has_expired(header: &BatchHeader, now_ms: i64, limit: i64) -> bool {
-    header.last_offset() < limit && header.delete_horizon_ms().is_some_and(|at| at <= now_ms)
-}
-
-/// As [`compact_batch`], for a caller that decides whether the batch [has expired](has_expired).
-pub(crate) fn compact_records(
-    header: &BatchHeader,
-    batch: &[u8],
-    is_past_horizon: bool,
-    rules: &CompactionRules,
-    transactions: &mut TransactionFilter,
-    map: &OffsetMap,
-) -> Result<CompactedBatch, BatchError> {
+    let is_past_horizon = has_expired(header, rules.now_ms, removal_limit);
     // A marker whose transaction has no records left.
     let mut is_spent_marker = false;
     let are_records_dropped = if header.is_control() {

@@ -79,7 +79,8 @@ impl OffsetMap {
     }
 
     /// The latest offset of `key`.
-    pub fn latest_of(&self, key: &[u8]) -> Option<i64> {
+    #[cfg(test)]
+    fn latest_of(&self, key: &[u8]) -> Option<i64> {
         self.latest_of_hash(self.hash(key))
     }
 

@@ -118,7 +118,17 @@ impl TestLog {
             if header.next_offset() <= dirty_from || header.base_offset >= limit {
                 continue;
             }
-            if !index_batch(&header, batch, dirty_from, LIMITS, &mut filter, &mut map).unwrap() {
+            if !index_batch(
+                &header,
+                batch,
+                dirty_from,
+                false,
+                LIMITS,
+                &mut filter,
+                &mut map,
+            )
+            .unwrap()
+            {
                 break;
             }
         }
@@ -131,7 +141,7 @@ impl TestLog {
                 kept.push(batch.clone());
                 continue;
             }
-            match compact_batch(&header, batch, &rules, &mut filter, &map).unwrap() {
+            match compact_batch(&header, batch, i64::MAX, &rules, &mut filter, &map).unwrap() {
                 CompactedBatch::Kept => kept.push(batch.clone()),
                 CompactedBatch::Replaced(batch) => kept.push(batch),
                 CompactedBatch::Dropped => {}
@@ -369,10 +379,11 @@ fn compact_alone(batch: &Bytes, now_ms: i64) -> CompactedBatch {
     let header = BatchHeader::parse(batch).unwrap();
     let mut map = OffsetMap::new(1 << 20);
     let mut filter = TransactionFilter::default();
-    assert!(index_batch(&header, batch, 0, LIMITS, &mut filter, &mut map).unwrap());
+    assert!(index_batch(&header, batch, 0, false, LIMITS, &mut filter, &mut map).unwrap());
     compact_batch(
         &header,
         batch,
+        i64::MAX,
         &rules(now_ms),
         &mut TransactionFilter::default(),
         &map,
@@ -422,6 +433,7 @@ fn records_beyond_what_the_map_has_seen_stay() {
         &header,
         &batch,
         0,
+        false,
         LIMITS,
         &mut TransactionFilter::default(),
         &mut map,
@@ -431,6 +443,7 @@ fn records_beyond_what_the_map_has_seen_stay() {
     let outcome = compact_batch(
         &header,
         &batch,
+        i64::MAX,
         &rules(0),
         &mut TransactionFilter::default(),
         &map,
@@ -491,7 +504,7 @@ fn a_batch_that_cannot_be_read_stops_the_pass() {
     header.records_count = 2;
     let map = OffsetMap::new(64);
     let mut filter = TransactionFilter::default();
-    assert!(compact_batch(&header, &batch, &rules(0), &mut filter, &map).is_err());
+    assert!(compact_batch(&header, &batch, i64::MAX, &rules(0), &mut filter, &map).is_err());
     header.attributes = 7;
-    assert!(compact_batch(&header, &batch, &rules(0), &mut filter, &map).is_err());
+    assert!(compact_batch(&header, &batch, i64::MAX, &rules(0), &mut filter, &map).is_err());
 }

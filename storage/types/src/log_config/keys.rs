@@ -99,32 +99,6 @@ impl TopicConfigKey {
         (self.apply)(config, value);
     }
 
-    /// What values are allowed, for the documentation; None when all of the type are.
-    pub fn valid_values(&self) -> Option<String> {
-        match self.limits {
-            Limits::Any => None,
-            Limits::AtLeast(least) => Some(format!("[{least},...]")),
-            Limits::Between(least, most) => Some(format!("[{least},...,{most}]")),
-            Limits::BetweenOr(least, most, or) => Some(format!("[{least},...,{most}] or {or}")),
-            Limits::Ratio => Some("[0,...,1]".to_owned()),
-            Limits::OneOf(names) | Limits::EachOneOf(names) => {
-                Some(format!("[{}]", names.join(", ")))
-            }
-            Limits::ThrottledReplicas => {
-                Some("[partitionId]:[brokerId],[partitionId]:[brokerId],...".to_owned())
-            }
-            Limits::BrokerIds => Some("[brokerId],[brokerId],...".to_owned()),
-        }
-    }
-
-    /// Why only the default is accepted, if so.
-    pub fn unsupported_reason(&self) -> Option<&'static str> {
-        match self.support {
-            Support::Full => None,
-            Support::DefaultOnly(reason) => Some(reason),
-        }
-    }
-
     fn invalid(&self, value: &str, reason: String) -> ConfigError {
         ConfigError::InvalidValue {
             key: self.name,

@@ -21,7 +21,7 @@ impl LogConfig {
     /// A topic's settings: Kafka's defaults, then the broker's (`defaults`, by topic key), then the topic's own.
     ///
     /// Checks run in Kafka's order: unknown names, each value, then values against each other. `defaults` must
-    /// have passed [`LogConfig::defaults_from_broker`] or this check already.
+    /// have passed this check already.
     pub fn from_overrides<'a>(
         defaults: &BTreeMap<&'static str, String>,
         overrides: impl IntoIterator<Item = (&'a str, &'a str)>,
@@ -57,18 +57,8 @@ impl LogConfig {
     }
 
     /// The topic defaults that a broker's own properties give, by topic key: `log.retention.hours=1` becomes
-    /// `retention.ms=3600000`. The first synonym that is set wins, as in Kafka.
+    /// `retention.ms=3600000`. The first synonym that is set wins, as in Kafka. The values are not judged.
     pub fn defaults_from_broker<'a>(
-        broker_property: impl Fn(&str) -> Option<&'a str>,
-    ) -> Result<BTreeMap<&'static str, String>, ConfigError> {
-        let defaults = Self::unchecked_defaults(broker_property)?;
-        Self::from_overrides(&defaults, [])?;
-        Ok(defaults)
-    }
-
-    /// As [`LogConfig::defaults_from_broker`], without judging the values.
-    #[doc(hidden)]
-    pub fn unchecked_defaults<'a>(
         broker_property: impl Fn(&str) -> Option<&'a str>,
     ) -> Result<BTreeMap<&'static str, String>, ConfigError> {
         let mut defaults = BTreeMap::new();

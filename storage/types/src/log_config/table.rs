@@ -5,8 +5,8 @@
 //! "name" as field: type = "default", limits, [the broker's keys for the default, strongest first] => "documentation";
 //! ```
 //!
-//! A new key goes under `without_field`: `LogConfig` is released, and another public field would break the programs
-//! that construct it.
+//! The keys under `without_field` mean nothing to a log. Replication and share groups read theirs from the topic's
+//! entries in the metadata, and those of tiered storage are only checked and described.
 
 use std::sync::LazyLock;
 

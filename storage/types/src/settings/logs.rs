@@ -9,12 +9,20 @@ pub struct LogManagerSettings {
     pub log_dirs: Vec<PathBuf>,
     /// Where the metadata log is created (`metadata.log.dir`); `None` for the first of `log_dirs`.
     pub metadata_log_dir: Option<PathBuf>,
+    /// Those of `log_dirs` that get no new logs (`cordoned.log.dirs`). Logs that are in them, or are being moved there,
+    /// stay.
+    pub cordoned_log_dirs: Vec<PathBuf>,
+    /// The space that producers have to leave free in each directory (`log.dir.min.free.bytes`). 0 is no floor, and a
+    /// negative number chooses it by the disk and the number of logs.
+    pub min_free_bytes: i64,
     /// Threads per directory for opening logs (`num.recovery.threads.per.data.dir`).
     pub recovery_threads_per_dir: usize,
     /// When an idle producer is forgotten (`producer.id.expiration.ms`).
     pub producer_id_expiration_ms: i64,
     /// Whether compaction runs (`log.cleaner.enable`).
     pub cleaner_enabled: bool,
+    /// How many logs are compacted at a time (`log.cleaner.threads`).
+    pub cleaner_threads: usize,
     /// Memory for compaction's key map (`log.cleaner.dedupe.buffer.size`).
     pub cleaner_dedupe_buffer_bytes: usize,
     /// What compaction may read and write in a second (`log.cleaner.io.max.bytes.per.second`).
@@ -28,9 +36,12 @@ impl Default for LogManagerSettings {
         Self {
             log_dirs: Vec::new(),
             metadata_log_dir: None,
+            cordoned_log_dirs: Vec::new(),
+            min_free_bytes: 0,
             recovery_threads_per_dir: 2,
             producer_id_expiration_ms: 86_400_000,
             cleaner_enabled: true,
+            cleaner_threads: 1,
             cleaner_dedupe_buffer_bytes: 128 << 20,
             cleaner_io_max_bytes_per_second: f64::MAX,
             move_bytes_per_second: f64::MAX,

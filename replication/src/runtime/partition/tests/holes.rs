@@ -41,7 +41,7 @@ fn a_follower_gets_past_a_hole_at_the_end_and_into_the_isr_without_a_write() {
     let copy = follower.partition.log();
     for _ in 0..4 {
         if let Some(read) = leader.fetch(B2, copy.log_end_offset()).records {
-            let appended = copy.append_as_follower(&read.records, LeaderEpoch(2), NOW_MS);
+            let appended = copy.append_as_follower(&read.records, &[], LeaderEpoch(2), NOW_MS);
             appended.expect("copied");
         }
     }
@@ -64,7 +64,7 @@ fn a_tail_is_intact_unless_it_is_empty_or_a_transaction_is_open_from_before_the_
     let mut open = RecordBatchBuilder::new().producer(7, 0, 0).transactional();
     open.append(NOW_MS, None, Some(b"value"));
     let (log, open) = (fixture.partition.log(), open.build().expect("a batch"));
-    log.append_as_follower(&open, LeaderEpoch(1), NOW_MS)
+    log.append_as_follower(&open, &[], LeaderEpoch(1), NOW_MS)
         .expect("appended");
     assert_eq!(hole(fixture, 6), None);
 }

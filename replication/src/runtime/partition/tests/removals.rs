@@ -73,7 +73,7 @@ impl Trio {
         let log = self.replicas[self.leader].partition.log();
         let mut batch = batch.leader_epoch(self.epoch).build().unwrap().to_vec();
         batch[..8].copy_from_slice(&log.log_end_offset().to_be_bytes());
-        log.append_as_follower(&batch.into(), LeaderEpoch(self.epoch), NOW_MS)
+        log.append_as_follower(&batch.into(), &[], LeaderEpoch(self.epoch), NOW_MS)
             .unwrap();
         log.set_high_watermark(i64::MAX);
         self.catch_up(3 - self.leader);
@@ -161,7 +161,7 @@ impl Trio {
     }
 
     fn has_outdated_files(&self) -> bool {
-        self.replicas[0].logs.run_flush(NOW_MS);
+        self.replicas[0].logs.run_flush(0, NOW_MS);
         self.replicas[0]
             .partition
             .log()

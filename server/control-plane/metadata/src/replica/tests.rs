@@ -83,7 +83,7 @@ fn what_a_failed_append_has_left_does_not_stop_the_next() {
     let records = batches(&replica, 1, &["a"]);
     replica
         .log()
-        .append_as_follower(&records, LeaderEpoch(1), NOW_MS)
+        .append_as_follower(&records, &[], LeaderEpoch(1), NOW_MS)
         .expect("left behind");
     replica.append(&records, 1, NOW_MS).expect("appended");
     assert_eq!(names(replica.image()), ["a"]);
@@ -249,7 +249,7 @@ fn a_log_is_not_replayed_across_a_gap() {
     let log = open_log(dir.path());
     for (name, offset) in [("a", 0), ("b", 3)] {
         let batch = data_batch(&[topic(name)], offset, 1, NOW_MS).expect("a batch");
-        log.append_as_follower(&batch, LeaderEpoch(1), NOW_MS)
+        log.append_as_follower(&batch, &[], LeaderEpoch(1), NOW_MS)
             .expect("appended");
     }
     let error = MetadataReplica::open(log, CLUSTER_ID).expect_err("a gap");

@@ -33,7 +33,6 @@ pub struct LogBatch {
 
 /// Consecutive offsets that a member now holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Acquired {
     pub first_offset: i64,
     /// The last offset, inclusive.

@@ -62,7 +62,6 @@ impl Limits {
 
 /// Counts of offsets, for the metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Tally {
     /// Deliveries, including redeliveries.
     pub delivered: u64,
@@ -94,7 +93,6 @@ impl std::ops::AddAssign for Tally {
 
 /// Consecutive offsets whose dead letters are to be written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GivenUp {
     pub first_offset: i64,
     /// The last offset, inclusive.

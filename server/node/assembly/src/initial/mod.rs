@@ -48,7 +48,7 @@ impl InitialData {
         let paths = given.initial_schemas();
         if !paths.is_empty() {
             ensure!(
-                !given.schema_registry()?.listeners.is_empty(),
+                !config.current().schema_registry.listeners.is_empty(),
                 "{INITIAL_SCHEMAS} needs the schema registry: set {REGISTRY_LISTENERS}, or pass --schema-registry"
             );
             data.schemas =

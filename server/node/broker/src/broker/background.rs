@@ -102,7 +102,7 @@ impl Background {
         let interval = millis(config.log_flush_scheduler_interval_ms).min(HOUSEKEEPING_INTERVAL);
         for dir in 0..replicas.logs().dir_count() {
             background.every("flush", interval, interval, move |replicas| {
-                replicas.logs().run_flush_in(dir, now_ms())
+                replicas.logs().run_flush(dir, now_ms())
             });
         }
         let interval = HOUSEKEEPING_INTERVAL;

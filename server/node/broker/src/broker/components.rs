@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_authorizer::Authorizer;
-use highwater_config::{Budget, DynamicConfig, MetricsConfig};
+use highwater_config::{Budget, DynamicConfig};
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_coordinator::StateBudget;
 use highwater_host::memory::{Account, Growth};
@@ -40,7 +40,6 @@ const FETCH_SESSION_EVICTION_MS: i64 = 120_000;
 /// The components of the node; a node without the broker role hosts nothing and coordinates nothing.
 pub(super) fn components(
     (network_metrics, network): (Arc<NetworkMetrics>, &NetworkSettings),
-    metrics_config: MetricsConfig,
     replicas: Arc<ReplicaManager>,
     controller: ControllerHandle,
     controllers: ControllerChannels,
@@ -97,8 +96,7 @@ pub(super) fn components(
     let auto_topics =
         AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config)).in_cluster(metadata());
     let (refusals, stop) = (Refusals::default(), StopFlag::default());
-    let share_coordinator =
-        ShareCoordinator::new(config.share().coordinator, Arc::clone(&replicas));
+    let share_coordinator = ShareCoordinator::new(current.share.coordinator, Arc::clone(&replicas));
     let persister = Arc::new(SharePersister::new(
         &current,
         metadata(),
@@ -120,8 +118,8 @@ pub(super) fn components(
     transactions.set_budget(&state_budget);
     share_coordinator.set_budget(&state_budget);
     groups.set_share_persister(persister.clone());
-    groups.set_share_config(config.share().groups.clone());
-    groups.set_streams_config(config.streams().as_ref().clone());
+    groups.set_share_config(current.share.groups.clone());
+    groups.set_streams_config(current.streams.clone());
     let latest_offsets = LatestOffsets::new(&current, metadata(), Arc::clone(&replicas));
     // The controller goes on deciding while this node's broker is stuck, and must not do so by revoked rights.
     let committed = Arc::clone(controller.committed());
@@ -214,7 +212,7 @@ pub(super) fn components(
     };
     Arc::new(Broker {
         network_metrics,
-        metrics_config,
+        metrics_config: current.metrics(),
         authorizer,
         refusals,
         replicas,

@@ -30,8 +30,8 @@ use super::metadata_source::MetadataSource;
 use super::running::RunningBroker;
 use super::start_error::StartError;
 use super::wiring::{
-    apply_dynamic_config, broker_subscribers, config_subscriber, configure_logs,
-    controller_registration, not_started, own_voter, recover_metadata, registration,
+    apply_dynamic_config, broker_subscribers, config_subscriber, controller_registration,
+    not_started, own_voter, recover_metadata, registration,
 };
 use crate::log_dirs::LogDirs;
 use crate::node::{Broker, Stage};
@@ -94,7 +94,6 @@ impl RunningBroker {
             tracing::warn!("{warning}");
         }
         let topics = config.static_config().initial_topics().to_vec();
-        let metrics_config = config.static_config().metrics().map_err(refused)?;
         let replica = recover_metadata(&logs, &cluster_id, &configured)?;
         let id = BrokerId(configured.node_id);
         let image = Arc::clone(replica.image());
@@ -103,7 +102,7 @@ impl RunningBroker {
         let given = |budget| config.static_config().given_budget(budget);
         (server.settings()).set_budgets(given(Budget::WAITING), given(Budget::RESPONSES));
         server.settings().set_listeners(current.network_listeners());
-        configure_logs(&logs, &config);
+        logs.reconfigure(current.log_manager());
         let security = NodeSecurity::start(&config, &configured.security, server.settings())
             .await
             .map_err(|error| not_started(&logs, StartError::Security(error)))?;
@@ -128,7 +127,6 @@ impl RunningBroker {
         );
         let broker = components(
             (network_metrics, &server.settings()),
-            metrics_config,
             Arc::new(replicas),
             controller,
             channels,

@@ -216,14 +216,6 @@ pub(super) fn apply_dynamic_config(
     )
 }
 
-/// Gives the logs the settings that are in effect.
-pub(super) fn configure_logs(logs: &LogManager, config: &DynamicConfig) {
-    logs.reconfigure(config.current().log_manager());
-    logs.set_cordoned(&config.cordoned_log_dirs());
-    logs.set_min_free_bytes(config.min_free_bytes());
-    logs.set_cleaner_threads(config.cleaner_threads());
-}
-
 /// Puts changes of the configuration of a node, whatever its roles are, into effect.
 pub(super) fn config_subscriber(
     id: BrokerId,
@@ -246,24 +238,23 @@ pub(super) fn config_subscriber(
         {
             return;
         }
-        let (before, share_before) = (config.current(), config.share());
-        let streams_before = config.streams();
+        let before = config.current();
         let now = apply_dynamic_config(&config, image, id);
         if now.topic_defaults != before.topic_defaults {
             replicas.set_log_defaults(image, now.topic_defaults.clone());
         }
-        configure_logs(replicas.logs(), &config);
+        replicas.logs().reconfigure(now.log_manager());
         if now.replication() != before.replication() {
             replicas.configure(now.replication());
         }
         if now.consumer_groups != before.consumer_groups {
             groups.set_consumer_config(now.consumer_groups());
         }
-        if config.share().groups != share_before.groups {
-            groups.set_share_config(config.share().groups.clone());
+        if now.share.groups != before.share.groups {
+            groups.set_share_config(now.share.groups.clone());
         }
-        if config.streams() != streams_before {
-            groups.set_streams_config(config.streams().as_ref().clone());
+        if now.streams != before.streams {
+            groups.set_streams_config(now.streams.clone());
         }
         transactions.set_verification_enabled(now.transaction_partition_verification_enable);
         if now.security != before.security {

@@ -219,7 +219,8 @@ impl DeadLetterWriter {
 
     /// Metadata that has the topic, if dead letters may go there.
     async fn image_with(&self, topic: &str) -> Result<Arc<ClusterImage>, DeadLetterError> {
-        let config = self.config.share();
+        let current = self.config.current();
+        let config = &current.share;
         let checked = config.dead_letters.check_topic(topic);
         checked.map_err(DeadLetterError::lasting)?;
         if self.metadata.image().topic(topic).is_none() {

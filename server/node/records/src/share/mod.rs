@@ -179,7 +179,7 @@ impl SharePart {
 
     /// The most share sessions that this broker may have, by its current configuration.
     pub(crate) fn max_sessions(&self) -> usize {
-        self.context.config.share().partitions.max_sessions
+        self.context.config.current().share.partitions.max_sessions
     }
 
     /// The share partition of the member's group for the partition `id`, if it is in memory and still takes requests.

@@ -23,7 +23,7 @@ pub(crate) struct Settings {
 impl Settings {
     /// The settings that `image` has for the group `group_id`, with the defaults of `config` for the rest.
     pub(super) fn of_group(config: &DynamicConfig, image: &ClusterImage, group_id: &str) -> Self {
-        let group = (config.share().partitions).of_group(image.group_settings(group_id));
+        let group = (config.current().share.partitions).of_group(image.group_settings(group_id));
         let dead_letter_topic =
             (group.dead_letter_topic).filter(|_| image.share_version() >= DEAD_LETTERS_FROM);
         Self {

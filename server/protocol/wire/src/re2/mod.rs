@@ -21,7 +21,6 @@ pub const MAX_DEPTH: usize = 100;
 
 /// Why an expression is refused. It displays as RE2/J describes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Re2Error {
     /// A range is backwards, or a class has an unknown name.
     #[error("invalid character class range")]

@@ -43,7 +43,7 @@ fn committed_on_follower(leader: &Log) -> Vec<i64> {
     let log = fixture.open();
     while log.log_end_offset() < leader.log_end_offset() {
         let read = leader.read(log.log_end_offset(), 1 << 20, i64::MAX, true);
-        (log.append_as_follower(&read.unwrap().records, LeaderEpoch(0), NOW_MS)).unwrap();
+        (log.append_as_follower(&read.unwrap().records, &[], LeaderEpoch(0), NOW_MS)).unwrap();
     }
     committed(&log)
 }
@@ -187,7 +187,7 @@ fn a_commit_counts_again_once_its_segment_is_restored_or_copied() {
             log = fixture.open();
         } else {
             log.truncate_to(middle).unwrap();
-            (log.append_as_follower(&backup, LeaderEpoch(0), NOW_MS)).unwrap();
+            (log.append_as_follower(&backup, &[], LeaderEpoch(0), NOW_MS)).unwrap();
             end(&log, (2, 0), COMMIT, 1).unwrap();
         }
         assert_eq!(committed(&log), [0, 2]);

@@ -98,7 +98,7 @@ fn a_follower_has_what_it_needs_to_lead() {
     end(&leader, (1, 1), ABORT, 2).unwrap();
     let batches = leader.read(0, 1000, 3, true).unwrap().records;
     follower
-        .append_as_follower(&batches, LeaderEpoch(0), NOW_MS)
+        .append_as_follower(&batches, &[], LeaderEpoch(0), NOW_MS)
         .unwrap();
     follower.set_high_watermark(2);
     assert_eq!(follower.last_stable_offset(), 0);

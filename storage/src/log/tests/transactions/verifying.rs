@@ -67,7 +67,7 @@ fn a_guard_does_not_outlive_what_may_have_ended_its_transaction() {
         |log| end(log, (1, 0), ABORT, 1).unwrap(),
         |log| {
             let batch = placed(&marker((1, 0), ABORT), 0, 0).into();
-            log.append_as_follower(&batch, LeaderEpoch(0), NOW_MS)
+            log.append_as_follower(&batch, &[], LeaderEpoch(0), NOW_MS)
                 .unwrap();
         },
         |log| log.truncate_fully_and_start_at(5).unwrap(),
@@ -167,7 +167,7 @@ fn logs_with_only_a_marker(version: i16) -> Vec<(Fixture, Log)> {
         let (fixture, log) = new_log();
         log.truncate_fully_and_start_at(start).unwrap();
         let fetched = placed(&marker(), 4, 0).into();
-        (log.append_as_follower(&fetched, LeaderEpoch(0), NOW_MS)).unwrap();
+        (log.append_as_follower(&fetched, &[], LeaderEpoch(0), NOW_MS)).unwrap();
         (fixture, log)
     };
     // A new replica's, after DeleteRecords or retention, and after compaction.

@@ -9,7 +9,9 @@ use highwater_network::RequestContext;
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::Partition;
 use highwater_storage::log_config::MessageTimestampType;
-use highwater_storage::{AppendError, LogConfig, RecordError, StorageError, TxnCheck};
+use highwater_storage::{
+    AppendError, LogConfig, RecordError, RecordErrorKind, StorageError, TxnCheck,
+};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::produce_response::TopicProduceResponse;
 
@@ -51,8 +53,9 @@ impl Cause {
             (Limit::Size { max_bytes: set }, AppendError::MessageTooLarge { max_bytes, .. }) => {
                 set == max_bytes
             }
-            // The released `RecordError` has only a text.
-            (Limit::Key, AppendError::InvalidRecord { .. }) => reason == RecordError::NO_KEY,
+            (Limit::Key, AppendError::InvalidRecord { .. }) => {
+                first_record.is_some_and(|first| first.kind == RecordErrorKind::NoKey)
+            }
             (Limit::Timestamp { .. }, AppendError::InvalidTimestamp { .. }) => true,
             _ => false,
         });

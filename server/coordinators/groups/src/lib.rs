@@ -10,15 +10,13 @@
 //!   and names of new members are arguments; replies to parked requests and records to append are return values;
 //! - [`records`]: the keys and values of `__consumer_offsets` in Kafka's own encoding.
 //!
-//! `record_log` is the interface to the log, [`replicated_log`] implements it in a broker, and `topic` follows the
-//! cluster's metadata. `compat` has the released items that the coordinator does not use itself, such as
-//! [`OffsetsLog`].
+//! [`offsets_log`] is the interface to the log, [`replicated_log`] implements it in a broker, and `topic` follows the
+//! cluster's metadata.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
-mod compat;
 mod ids;
-mod record_log;
+pub mod offsets_log;
 pub mod records;
 pub mod replicated_log;
 pub mod runtime;
@@ -26,7 +24,6 @@ pub mod state;
 mod topic;
 mod topology;
 
-pub use compat::OffsetsLog;
 pub use highwater_config::settings::{ConsumerGroupConfig, GroupConfig};
 pub use highwater_coordinator::partition_for;
 pub use ids::{
@@ -36,11 +33,3 @@ pub use ids::{
 pub use replicated_log::ReplicatedOffsetsLog;
 pub use runtime::GroupCoordinator;
 pub use state::GroupShard;
-
-/// What a program needs to give the coordinator a log of its own.
-pub mod offsets_log {
-    pub use highwater_coordinator::{Appended, coordinator_error};
-
-    pub use crate::compat::{LoadedChunk, OffsetsLog};
-    pub use crate::record_log::transactional_error;
-}

@@ -16,12 +16,13 @@ use self::fields::{
     put_bytes, put_compact_string, put_first_tag, put_length, put_nullable_string, put_string,
     read_array_length, read_bytes, read_first_tag, read_nullable_string, read_string, read_uuid,
 };
-pub(crate) use self::record::{Part, Record, RecordRef};
+pub(crate) use self::part::Part;
+use self::streams::StreamsFields;
 use crate::ids::{GroupId, GroupType};
 
 pub mod consumer;
 pub(crate) mod fields;
-mod record;
+mod part;
 pub(crate) mod share;
 pub(crate) mod streams;
 
@@ -57,6 +58,17 @@ pub enum GroupRecord {
         group: GroupId,
         /// Which part, and its value.
         record: ConsumerRecord,
+    },
+    /// A part of a share group. It uses some of the fields of a consumer group's.
+    Share {
+        group: GroupId,
+        record: ConsumerRecord,
+    },
+    /// A part of a Streams group: the fields that a consumer group has too, and its own.
+    Streams {
+        group: GroupId,
+        record: ConsumerRecord,
+        fields: StreamsFields,
     },
 }
 
@@ -107,17 +119,28 @@ pub struct MemberMetadata {
 }
 
 impl GroupRecord {
-    /// The key's bytes. Fails when a name is longer than 32,767 bytes, as in Kafka.
-    pub fn key(&self) -> Result<Bytes, RecordError> {
-        let mut out = Vec::new();
-        self.put_key(&mut out)?;
-        Ok(out.into())
+    /// Returns the key and the value, none for a tombstone, in a buffer that the caller keeps from one record to the
+    /// next. Fails when a string is too long for its length prefix, as in Kafka.
+    pub fn encode<'a>(
+        &self,
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<(&'a [u8], Option<&'a [u8]>), RecordError> {
+        buffer.clear();
+        self.put_key(buffer)?;
+        let key_bytes = buffer.len();
+        let has_value = self.put_value(buffer)?;
+        let (key, value) = buffer.split_at(key_bytes);
+        Ok((key, has_value.then_some(value)))
     }
 
-    /// The value's bytes, none for a tombstone. Fails when a string is too long for its length prefix.
-    pub fn value(&self) -> Result<Option<Bytes>, RecordError> {
-        let mut out = Vec::new();
-        Ok(self.put_value(&mut out)?.then(|| out.into()))
+    #[cfg(test)]
+    pub(crate) fn key(&self) -> Result<Bytes, RecordError> {
+        Ok(Bytes::copy_from_slice(self.encode(&mut Vec::new())?.0))
+    }
+
+    #[cfg(test)]
+    pub(crate) fn value(&self) -> Result<Option<Bytes>, RecordError> {
+        Ok(self.encode(&mut Vec::new())?.1.map(Bytes::copy_from_slice))
     }
 
     fn put_key(&self, out: &mut Vec<u8>) -> Result<(), RecordError> {
@@ -139,6 +162,8 @@ impl GroupRecord {
                 put_string(out, group)
             }
             GroupRecord::Consumer { group, record } => record.put_key(out, group),
+            GroupRecord::Share { group, record } => share::put_key(out, group, record),
+            GroupRecord::Streams { group, record, .. } => streams::put_key(out, group, record),
         }
     }
 
@@ -148,13 +173,17 @@ impl GroupRecord {
             GroupRecord::OffsetCommit { value, .. } => value.as_ref().map(|value| value.put(out)),
             GroupRecord::GroupMetadata { value, .. } => value.as_ref().map(|value| value.put(out)),
             GroupRecord::Consumer { record, .. } => return record.put_value(out),
+            GroupRecord::Share { record, .. } => return share::put_value(out, record),
+            GroupRecord::Streams { record, fields, .. } => {
+                return streams::put_value(out, record, fields);
+            }
         };
         Ok(put.transpose()?.is_some())
     }
 
-    /// Reads a record. `None` is a record of a kind that this type does not hold (share and Streams groups).
+    /// Reads a record. `None` is one of a key type that this release does not know.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, RecordError> {
-        let key = &mut Reader::new(key);
+        let (whole_key, key) = (key, &mut Reader::new(key));
         match key.int16()? {
             OFFSET_COMMIT_KEY_LEGACY | OFFSET_COMMIT_KEY => Ok(Some(GroupRecord::OffsetCommit {
                 group: read_string(key, false)?,
@@ -167,8 +196,14 @@ impl GroupRecord {
                 value: value.map(GroupMetadataValue::decode).transpose()?,
             })),
             key_type => {
-                let decoded = ConsumerRecord::decode(key_type, key, value)?;
-                Ok(decoded.map(|(group, record)| GroupRecord::Consumer { group, record }))
+                if let Some((group, record)) = ConsumerRecord::decode(key_type, key, value)? {
+                    return Ok(Some(GroupRecord::Consumer { group, record }));
+                }
+                if let Some((group, record)) = share::decode(whole_key, value)? {
+                    return Ok(Some(GroupRecord::Share { group, record }));
+                }
+                let decoded = streams::decode(whole_key, value)?;
+                Ok(decoded.map(|(group, part)| Self::of_part(GroupType::Streams, group, part)))
             }
         }
     }
@@ -183,18 +218,6 @@ pub(crate) fn group_of_membership(key: &[u8]) -> Option<GroupId> {
         ..=GROUP_METADATA_KEY | share::PARTITION_STATES_KEY => None,
         _ => Some(read_string(key, false).ok()?.into()),
     }
-}
-
-/// Returns the group id and type if `key` belongs to the epoch record of a share or Streams group. The group exists as
-/// long as that record does.
-pub(crate) fn share_or_streams_group(key: &[u8]) -> Option<(GroupId, GroupType)> {
-    let key = &mut Reader::new(key);
-    let group_type = match key.int16().ok()? {
-        share::GROUP_KEY => GroupType::Share,
-        streams::GROUP_KEY => GroupType::Streams,
-        _ => return None,
-    };
-    Some((read_string(key, false).ok()?.into(), group_type))
 }
 
 impl OffsetCommitValue {

@@ -13,13 +13,13 @@ use highwater_storage::record_batch::{
 use kafka_protocol::ResponseError;
 
 use crate::ids::OFFSETS_TOPIC;
-use crate::record_log::RecordLog;
-use crate::records::{Record, RecordRef, group_of_membership};
-use crate::state::{LoadedRecord, ReplayedRecord, TransactionalBatch};
+use crate::offsets_log::OffsetsLog;
+use crate::records::{GroupRecord, group_of_membership};
+use crate::state::{ReplayedRecord, TransactionalBatch};
 
 /// Appends to and reads from the hosted partitions of `__consumer_offsets`.
 pub struct ReplicatedOffsetsLog {
-    pub(crate) log: ReplicatedLog,
+    log: ReplicatedLog,
     compression: Compression,
 }
 
@@ -33,13 +33,13 @@ impl ReplicatedOffsetsLog {
     }
 }
 
-impl RecordLog for ReplicatedOffsetsLog {
+impl OffsetsLog for ReplicatedOffsetsLog {
     fn append(
         &self,
         partition: i32,
         leader_epoch: i32,
         transaction: Option<TransactionalBatch>,
-        records: &[RecordRef<'_>],
+        records: &[&GroupRecord],
         now_ms: i64,
     ) -> Result<Appended, ResponseError> {
         let builder = RecordBatchBuilder::new().compression(self.compression);
@@ -69,7 +69,7 @@ impl RecordLog for ReplicatedOffsetsLog {
         &self,
         partition: i32,
         from_offset: i64,
-    ) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
+    ) -> Result<LoadedChunk<ReplayedRecord>, ResponseError> {
         self.log.read(partition, from_offset, |header, record| {
             loaded(partition, header, &record)
         })
@@ -94,7 +94,7 @@ impl RecordLog for ReplicatedOffsetsLog {
 
 fn build(
     mut batch: RecordBatchBuilder,
-    records: &[RecordRef<'_>],
+    records: &[&GroupRecord],
     now_ms: i64,
 ) -> Result<Bytes, ResponseError> {
     let mut buffer = Vec::with_capacity(256);
@@ -113,11 +113,11 @@ fn build(
 /// An unreadable record fails the load, as in Kafka. If it were skipped, a group would go back to older offsets, or
 /// look unused and lose all of them to expiry. Only a record of a group's membership is skipped, since the early-access
 /// protocols of Kafka 3.7 to 4.0 wrote those in other formats; that group's offsets then do not expire.
-pub(crate) fn loaded(
+fn loaded(
     partition: i32,
     header: &BatchHeader,
     record: &record_batch::Record,
-) -> Result<Option<LoadedRecord>, ResponseError> {
+) -> Result<Option<ReplayedRecord>, ResponseError> {
     let (offset, producer_id) = (record.offset, header.producer_id);
     let (key, value) = (record.key.as_deref(), record.value.as_deref());
     let unreadable = |error: &dyn std::fmt::Display| {
@@ -129,14 +129,12 @@ pub(crate) fn loaded(
         let ControlRecord::EndTransaction(marker) = control else {
             return Ok(None);
         };
-        return Ok(Some(LoadedRecord::Replayed(
-            ReplayedRecord::EndTransaction {
-                producer_id,
-                committed: marker.is_commit,
-            },
-        )));
+        return Ok(Some(ReplayedRecord::EndTransaction {
+            producer_id,
+            committed: marker.is_commit,
+        }));
     }
-    let decoded = Record::decode(key.unwrap_or_default(), value);
+    let decoded = GroupRecord::decode(key.unwrap_or_default(), value);
     if let Err(error) = &decoded
         && let Some(group) = key.and_then(group_of_membership)
     {
@@ -144,15 +142,17 @@ pub(crate) fn loaded(
             partition, offset, %group, %error,
             "passing over a group record that cannot be read; the group's offsets will not expire"
         );
-        return Ok(Some(LoadedRecord::UnreadableMembership(group)));
+        return Ok(Some(ReplayedRecord::UnreadableMembership(group)));
     }
-    Ok(match decoded.map_err(|error| unreadable(&error))? {
-        Some(Record::Group(record)) if header.is_transactional() => {
-            Some(LoadedRecord::Replayed(ReplayedRecord::Transactional {
+    let record = decoded.map_err(|error| unreadable(&error))?;
+    Ok(record.map(|record| {
+        if header.is_transactional() {
+            ReplayedRecord::Transactional {
                 producer_id,
                 record,
-            }))
+            }
+        } else {
+            ReplayedRecord::Plain(record, header.max_timestamp)
         }
-        record => record.map(|record| LoadedRecord::Plain(record, header.max_timestamp)),
-    })
+    }))
 }

@@ -22,7 +22,7 @@ use super::fields::{
 use crate::ids::{GroupId, Partitions, by_topic};
 
 const MEMBER_KEY: i16 = 10;
-pub(super) const GROUP_KEY: i16 = 11;
+const GROUP_KEY: i16 = 11;
 const TARGET_METADATA_KEY: i16 = 12;
 const TARGET_KEY: i16 = 13;
 const CURRENT_KEY: i16 = 14;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub(crate) use self::codec::decode;
-pub(super) use self::codec::{GROUP_KEY, put_key, put_value};
+pub(super) use self::codec::{put_key, put_value};
 use super::{ConsumerRecord, Part};
 use crate::topology::{TaskId, Tasks, Topology};
 
@@ -21,7 +21,7 @@ pub(crate) const NO_EPOCH: i32 = -1;
 
 /// What a record of a Streams group has beyond that of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum StreamsFields {
+pub enum StreamsFields {
     /// No extra fields: used for a tombstone and for the epoch of the target assignment.
     Nothing,
     Group(Arc<AssignmentBasis>),
@@ -33,7 +33,7 @@ pub(crate) enum StreamsFields {
 
 /// The inputs of a group epoch other than the members and the topics.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct AssignmentBasis {
+pub struct AssignmentBasis {
     /// The topology's epoch if all its topics exist with the right partition counts, otherwise `NO_EPOCH`.
     pub(crate) validated_topology_epoch: i32,
     /// The settings of the assignor.
@@ -131,7 +131,7 @@ impl TasksByRole {
 
 /// The tasks that a member owns.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct CurrentTasks {
+pub struct CurrentTasks {
     /// The tasks currently assigned to the member.
     pub(crate) assigned: TasksByRole,
     /// The tasks that the member must revoke. It owns them until it confirms the revocation.

@@ -215,9 +215,7 @@ fn a_group_in_the_flexible_version_is_read() {
 
 #[test]
 fn records_of_other_kinds_are_passed_over() {
-    assert_eq!(GroupRecord::decode(&bytes("000b 0001 67"), None), Ok(None));
-    let share_group = Some(("g".into(), GroupType::Share));
-    assert_eq!(share_or_streams_group(&bytes("000b 0001 67")), share_group);
+    assert_eq!(GroupRecord::decode(&bytes("0063 0001 67"), None), Ok(None));
     let unknown = GroupRecord::decode(&bytes(OFFSET_KEY), Some(&[0, 5]));
     assert_eq!(unknown, Err(RecordError::UnknownVersion(5)));
 }

@@ -8,7 +8,7 @@ use highwater_host::task;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use super::machine::Groups;
+use crate::state::GroupShard;
 use crate::state::{Action, RegexSearch};
 
 /// The maximum number of concurrent topic searches by regular expression, across all groups.
@@ -29,7 +29,7 @@ impl Actions {
         }
     }
 
-    pub(super) fn perform(self: &Arc<Self>, shard: &Arc<Shard<Groups>>, action: Action) {
+    pub(super) fn perform(self: &Arc<Self>, shard: &Arc<Shard<GroupShard>>, action: Action) {
         match action {
             Action::Search(search) => {
                 self.tasks
@@ -41,7 +41,7 @@ impl Actions {
         }
     }
 
-    async fn search(self: Arc<Self>, shard: Arc<Shard<Groups>>, search: RegexSearch) {
+    async fn search(self: Arc<Self>, shard: Arc<Shard<GroupShard>>, search: RegexSearch) {
         let _turn = self.searching.acquire().await;
         match task::spawn_blocking(move || search.run()).await {
             Ok(matches) => {

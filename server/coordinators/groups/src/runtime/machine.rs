@@ -1,6 +1,5 @@
 //! Adapts the groups and their log to the shared coordinator runtime.
 
-use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use highwater_coordinator::{
@@ -10,30 +9,12 @@ use highwater_coordinator::{
 use kafka_protocol::ResponseError;
 
 use crate::ids::OFFSETS_TOPIC;
-use crate::record_log::{RecordLog, transactional_error};
-use crate::records::RecordRef;
-use crate::state::{self, Action, AfterAppend, Append, GroupReply, GroupShard, LoadedRecord};
+use crate::offsets_log::{OffsetsLog, transactional_error};
+use crate::records::GroupRecord;
+use crate::state::{self, Action, AfterAppend, Append, GroupReply, GroupShard, ReplayedRecord};
 
-/// The state machine that the coordinator runs. Unlike a bare [`GroupShard`], it loads the records of all types of
-/// group, and its memory counts against the budget.
-pub(crate) struct Groups(pub(super) GroupShard);
-
-impl Deref for Groups {
-    type Target = GroupShard;
-
-    fn deref(&self) -> &GroupShard {
-        &self.0
-    }
-}
-
-impl DerefMut for Groups {
-    fn deref_mut(&mut self) -> &mut GroupShard {
-        &mut self.0
-    }
-}
-
-impl StateMachine for Groups {
-    type Record = LoadedRecord;
+impl StateMachine for GroupShard {
+    type Record = ReplayedRecord;
     type Append = Append;
     type Reply = GroupReply;
     type Action = Action;
@@ -43,63 +24,50 @@ impl StateMachine for Groups {
     const LOADS_UNTIL_COMMITTED: bool = false;
     const HAS_FIXED_PARTITIONS: bool = false;
 
-    fn replay(&mut self, offset: i64, record: LoadedRecord, now: Now) {
-        self.0.load(offset, record, now);
+    fn replay(&mut self, offset: i64, record: ReplayedRecord, now: Now) {
+        GroupShard::replay(self, offset, record, now);
     }
 
     fn on_loaded(&mut self, now: Now) -> Effects<Self> {
-        self.0.on_loaded(now).into()
+        GroupShard::on_loaded(self, now).into()
     }
 
     fn next_deadline_ms(&self) -> Option<i64> {
-        self.0.next_deadline_ms()
+        GroupShard::next_deadline_ms(self)
     }
 
     fn on_time(&mut self, now: Now) -> Effects<Self> {
-        self.0.on_time(now).into()
+        GroupShard::on_time(self, now).into()
     }
 
+    /// Translates the error of the log into the one for clients, and hands the result to the groups.
     fn on_appended(
         &mut self,
         append: Append,
         result: Result<i64, ResponseError>,
         now: Now,
     ) -> Effects<Self> {
-        on_appended(self, append, result, now).into()
+        let result = result.map_err(match append.then {
+            AfterAppend::Transactional { .. } => transactional_error,
+            _ => coordinator_error,
+        });
+        GroupShard::on_appended(self, append, result, now).into()
     }
 
     fn unload(self) -> Vec<(ReplyToken, GroupReply)> {
-        self.0.unload().replies
+        GroupShard::unload(self).replies
     }
 
     fn charge(&mut self) -> Option<&mut Charge> {
-        Some(&mut self.0.charge)
+        Some(&mut self.charge)
     }
 
     fn count(&self) -> Count {
-        self.0.count()
+        GroupShard::count(self)
     }
 }
 
-/// Translates the error of the log into the one for clients, and hands the result to the groups.
-pub(crate) fn on_appended(
-    groups: &mut GroupShard,
-    mut append: Append,
-    result: Result<i64, ResponseError>,
-    now: Now,
-) -> state::Effects {
-    append.fill_then(std::mem::take);
-    let result = result.map_err(match append.then {
-        AfterAppend::Transactional { .. } => transactional_error,
-        _ => coordinator_error,
-    });
-    groups.on_appended(append.then, result, now)
-}
-
-impl<S> From<state::Effects> for Effects<S>
-where
-    S: StateMachine<Append = Append, Reply = GroupReply, Action = Action>,
-{
+impl From<state::Effects> for Effects<GroupShard> {
     fn from(effects: state::Effects) -> Self {
         Effects {
             replies: effects.replies,
@@ -111,13 +79,11 @@ where
 }
 
 /// Turns appends into batches: splits an append that is too large, and combines small offset commits.
-pub(crate) struct GroupLog {
-    pub(crate) log: Arc<dyn RecordLog>,
-    /// Whether offset commits that arrive together may be appended as one batch.
-    pub(crate) shares_batches: bool,
+pub(super) struct GroupLog {
+    pub(super) log: Arc<dyn OffsetsLog>,
 }
 
-impl CoordinatorLog<Groups> for GroupLog {
+impl CoordinatorLog<GroupShard> for GroupLog {
     fn append(
         &self,
         partition: i32,
@@ -129,7 +95,7 @@ impl CoordinatorLog<Groups> for GroupLog {
             AfterAppend::Transactional { batch, .. } => Some(batch),
             _ => None,
         };
-        let write = |records: &[RecordRef<'_>]| {
+        let write = |records: &[&GroupRecord]| {
             (self.log).append(partition, leader_epoch, transaction, records, now_ms)
         };
         if let Some(units) = append.units()? {
@@ -143,7 +109,7 @@ impl CoordinatorLog<Groups> for GroupLog {
     }
 
     fn shareable_bytes(&self, append: &Append) -> Option<usize> {
-        self.shares_batches.then(|| append.shareable_bytes())?
+        append.shareable_bytes()
     }
 
     fn append_shared(
@@ -153,8 +119,7 @@ impl CoordinatorLog<Groups> for GroupLog {
         appends: &[Append],
         now_ms: i64,
     ) -> Option<Vec<Appended>> {
-        let records = appends.iter().flat_map(|append| &append.records);
-        let records = Vec::from_iter(records.map(RecordRef::Group));
+        let records = Vec::from_iter(appends.iter().flat_map(|append| &append.records));
         let batch = (self.log).append(partition, leader_epoch, None, &records, now_ms);
         let mut rest = batch.ok()?;
         // Commits are awaited in the order of the log, so only the first append needs the batch's commit future.
@@ -173,7 +138,7 @@ impl CoordinatorLog<Groups> for GroupLog {
         &self,
         partition: i32,
         from_offset: i64,
-    ) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
+    ) -> Result<LoadedChunk<ReplayedRecord>, ResponseError> {
         self.log.read(partition, from_offset)
     }
 

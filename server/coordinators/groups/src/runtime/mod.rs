@@ -13,8 +13,9 @@ use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
 use self::actions::Actions;
-use self::machine::{GroupLog, Groups};
+use self::machine::GroupLog;
 use crate::ids::{GroupId, GroupType};
+use crate::offsets_log::OffsetsLog;
 pub use crate::state::ListedGroup;
 use crate::state::{
     CommitOutcome, CommitRequest, Effects, Group, GroupDescription, GroupReply, GroupShard,
@@ -25,7 +26,7 @@ use crate::state::{
 mod actions;
 mod consumer;
 mod control;
-pub(crate) mod machine;
+mod machine;
 mod report;
 mod share;
 mod share_calls;
@@ -45,12 +46,13 @@ pub struct GroupCoordinator {
     share: Arc<ShareCommon>,
     streams: Arc<StreamsCommon>,
     persister: OnceLock<Arc<dyn Persister>>,
-    pub(crate) shards: Arc<Coordinator<Groups>>,
+    pub(crate) shards: Arc<Coordinator<GroupShard>>,
 }
 
 impl GroupCoordinator {
-    /// See [`new`](Self::new).
-    pub(crate) fn with_log(config: GroupConfig, log: GroupLog, partitions: i32) -> Arc<Self> {
+    /// A coordinator that leads no partition yet. `partitions` is the number of partitions that `__consumer_offsets`
+    /// has or will be made with. Must be called within a tokio runtime.
+    pub fn new(config: GroupConfig, log: Arc<dyn OffsetsLog>, partitions: i32) -> Arc<Self> {
         let config = Arc::new(config);
         let (cluster, actions) = (SharedCluster::default(), Arc::new(Actions::new()));
         let share = Arc::<ShareCommon>::default();
@@ -62,13 +64,13 @@ impl GroupCoordinator {
             share: share.clone(),
             streams: streams.clone(),
             persister: OnceLock::new(),
-            shards: Coordinator::<Groups>::new(
-                Arc::new(log),
+            shards: Coordinator::<GroupShard>::new(
+                Arc::new(GroupLog { log }),
                 partitions,
                 move |_, _| {
-                    let groups = GroupShard::in_cluster(config.clone(), cluster.clone());
+                    let groups = GroupShard::new(config.clone(), cluster.clone());
                     let groups = groups.with_share_common(share.clone());
-                    Groups(groups.with_streams_common(streams.clone()))
+                    groups.with_streams_common(streams.clone())
                 },
                 move |shard, action| actions.perform(shard, action),
             ),
@@ -132,7 +134,7 @@ impl GroupCoordinator {
         self.shards.shutdown();
     }
 
-    fn shard(&self, group_id: &str) -> Result<Arc<Shard<Groups>>, ResponseError> {
+    fn shard(&self, group_id: &str) -> Result<Arc<Shard<GroupShard>>, ResponseError> {
         if group_id.len() > MAX_ID_BYTES {
             return Err(ResponseError::InvalidGroupId);
         }
@@ -143,7 +145,7 @@ impl GroupCoordinator {
     pub(crate) fn shard_of_named(
         &self,
         group_id: &str,
-    ) -> Result<Arc<Shard<Groups>>, ResponseError> {
+    ) -> Result<Arc<Shard<GroupShard>>, ResponseError> {
         if group_id.is_empty() {
             return Err(ResponseError::InvalidGroupId);
         }
@@ -207,13 +209,9 @@ impl GroupCoordinator {
 
     /// Handles LeaveGroup. Answers once the removals are committed, with a result per member or one error for the
     /// request.
-    pub fn leave_and_wait(
-        &self,
-        group_id: &str,
-        members: &[LeavingMember],
-    ) -> Answer<CommitOutcome> {
+    pub fn leave(&self, group_id: &str, members: &[LeavingMember]) -> Answer<CommitOutcome> {
         self.write(self.shard_of_named(group_id), |groups, token, now| {
-            let (results, effects) = groups.leave_and_reply(group_id, members, Some(token), now);
+            let (results, effects) = groups.leave(group_id, members, token, now);
             (Ok(results), effects)
         })
     }
@@ -221,7 +219,7 @@ impl GroupCoordinator {
     /// OffsetCommit, for partitions that exist.
     pub fn commit_offsets(&self, request: &CommitRequest) -> Answer<CommitOutcome> {
         self.write(self.shard(&request.group_id), |groups, token, now| {
-            groups.commit_offsets_uncopied(request, token, now)
+            groups.commit_offsets(request, token, now)
         })
     }
 
@@ -284,7 +282,7 @@ impl GroupCoordinator {
     /// Runs a request on its shard, and answers with its results once its records are committed.
     fn write(
         &self,
-        shard: Result<Arc<Shard<Groups>>, ResponseError>,
+        shard: Result<Arc<Shard<GroupShard>>, ResponseError>,
         operation: impl FnOnce(&mut GroupShard, ReplyToken, Now) -> (CommitOutcome, Effects),
     ) -> Answer<CommitOutcome> {
         let started = shard.and_then(|shard| {
@@ -352,7 +350,7 @@ impl GroupCoordinator {
     /// Each group of the partitions that are loaded, with the number of its members.
     #[doc(hidden)]
     pub fn member_counts(&self) -> Vec<(GroupId, usize)> {
-        let of_shard = |groups: &Groups| {
+        let of_shard = |groups: &GroupShard| {
             let ids = groups.list().map(|group| group.group_id);
             Vec::from_iter(ids.map(|id| (id.clone(), groups.member_count(&id))))
         };

@@ -7,7 +7,7 @@ use highwater_diagnosis::Query;
 use highwater_diagnosis::groups::GroupReport;
 
 use super::GroupCoordinator;
-use super::machine::Groups;
+use crate::state::GroupShard;
 use crate::state::{Details, Effects};
 
 /// The largest report, counted in groups, clients, topics and rebalances.
@@ -19,7 +19,7 @@ impl GroupCoordinator {
     /// As many of the groups in use as fit, beginning with that of `query`. Partitions that are still loading have none.
     pub fn report(&self, query: &Query) -> Vec<GroupReport> {
         let (first, mut details) = (query.group.as_deref(), Details::of(query));
-        let mut of_shard = |shard: Arc<Shard<Groups>>, only| {
+        let mut of_shard = |shard: Arc<Shard<GroupShard>>, only| {
             let report = shard.run(|groups, now| {
                 let report = groups.report(only, MAX_GROUPS_OF_SHARD, &mut details, now);
                 (report, Effects::default())

@@ -15,8 +15,8 @@ use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
 use super::GroupCoordinator;
-use super::machine::Groups;
 use crate::ids::{GroupId, Partitions, TopicIdPartition};
+use crate::state::GroupShard;
 use crate::state::{
     ConsumerGroupDescription, ConsumerHeartbeat, GroupReply, HeartbeatReply, Intent, Refusal,
 };
@@ -147,7 +147,7 @@ impl GroupCoordinator {
 }
 
 struct RoundRunner {
-    shard: Arc<Shard<Groups>>,
+    shard: Arc<Shard<GroupShard>>,
     persister: Arc<dyn Persister>,
     group_id: GroupId,
     intent: Intent,

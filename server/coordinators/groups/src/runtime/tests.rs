@@ -116,7 +116,7 @@ async fn groups_live_through_a_restart() {
     let log = MemoryLog::new(None);
     let old = coordinator(log.clone());
     assert_eq!(
-        ready(old.commit_offsets(&commit_request("g", 7))),
+        wait(old.commit_offsets(&commit_request("g", 7))).await,
         Ok(vec![Ok(())])
     );
     assert_eq!(committed(&old, "g"), Some(7));
@@ -206,12 +206,12 @@ async fn a_failed_append_is_answered_as_the_group_api_says() {
     ];
     for (append_error, answered) in errors {
         *log.error.lock() = Some(append_error);
-        let answer = ready(coordinator.commit_offsets(&commit_request("g", 1)));
+        let answer = wait(coordinator.commit_offsets(&commit_request("g", 1))).await;
         assert_eq!(answer, Err(answered));
     }
     assert_eq!(committed(&coordinator, "g"), None);
     assert_eq!(
-        ready(coordinator.commit_offsets(&commit_request("g", 2))),
+        wait(coordinator.commit_offsets(&commit_request("g", 2))).await,
         Ok(vec![Ok(())])
     );
 }
@@ -280,7 +280,7 @@ async fn requests_without_a_group_or_with_a_session_out_of_bounds_are_refused() 
         Err(ResponseError::InvalidGroupId)
     );
     assert_eq!(
-        coordinator.leave("", &[]),
+        ready(coordinator.leave("", &[])),
         Err(ResponseError::InvalidGroupId)
     );
     assert_eq!(
@@ -295,7 +295,9 @@ async fn deleting_topics_and_groups_is_seen_after_a_restart() {
     let log = MemoryLog::new(None);
     let old = coordinator(log.clone());
     for group in ["a", "b", "c"] {
-        ready(old.commit_offsets(&commit_request(group, 1))).unwrap();
+        wait(old.commit_offsets(&commit_request(group, 1)))
+            .await
+            .unwrap();
     }
     assert_eq!(ready(old.delete_group(&"a".into())), Ok(()));
     assert_eq!(

@@ -103,13 +103,12 @@ impl GroupShard {
 
     /// The type of a group, if there is one of this id.
     pub fn group_type(&self, group_id: &str) -> Option<GroupType> {
-        match self.shown(group_id) {
-            Some(Shown::Classic(_)) => Some(GroupType::Classic),
-            Some(Shown::Consumer(_)) => Some(GroupType::Consumer),
-            Some(Shown::Share(_)) => Some(GroupType::Share),
-            Some(Shown::Streams(_)) => Some(GroupType::Streams),
-            None => self.unserved.get(group_id).copied(),
-        }
+        Some(match self.shown(group_id)? {
+            Shown::Classic(_) => GroupType::Classic,
+            Shown::Consumer(_) => GroupType::Consumer,
+            Shown::Share(_) => GroupType::Share,
+            Shown::Streams(_) => GroupType::Streams,
+        })
     }
 
     /// DescribeGroups; `None` if there is no classic group of this id.

@@ -21,7 +21,7 @@ use super::replies::{GroupReply, ReplyToken};
 use super::shard::GroupShard;
 use super::timers::Now;
 use crate::ids::{GroupId, GroupType, MemberId};
-use crate::records::{ConsumerRecord, GroupRecord, Part, Record, RecordRef};
+use crate::records::{ConsumerRecord, GroupRecord, Part};
 
 /// The error for a batch or a string that is too large for the log. Unlike other append errors, it recurs on a retry.
 pub(super) const TOO_LARGE: ResponseError = ResponseError::UnknownServerError;
@@ -44,7 +44,7 @@ pub(super) struct Change<'a> {
     /// The group, which is moved out of the shard during the change. It is empty if no group of this id and type
     /// exists.
     pub(super) group: Box<ConsumerGroup>,
-    records: Vec<Record>,
+    records: Vec<GroupRecord>,
     undo: Vec<Part>,
     notes: Vec<String>,
     pub(super) causes: Vec<Rebalance>,
@@ -90,7 +90,7 @@ impl Change<'_> {
         self.removed_bytes += bytes(&replaced);
         self.undo.push(replaced);
         self.group.changed_at_ms = Some(self.now.monotonic_ms);
-        let record = Record::of_part(self.group_type, self.id.clone(), part);
+        let record = GroupRecord::of_part(self.group_type, self.id.clone(), part);
         self.records.push(record);
     }
 
@@ -109,8 +109,7 @@ impl Change<'_> {
 
     /// Adds tombstones of offsets. Unlike parts, they apply only when committed, as all records of offsets do.
     pub(super) fn put_offset_tombstones(&mut self, tombstones: Vec<GroupRecord>) {
-        self.records
-            .extend(tombstones.into_iter().map(Record::Group));
+        self.records.extend(tombstones);
     }
 
     /// Deletes the classic group, if there is one, but keeps its offsets. Parked requests get REBALANCE_IN_PROGRESS, so
@@ -119,7 +118,7 @@ impl Change<'_> {
         let error = ResponseError::RebalanceInProgress;
         if let Some(mut group) = self.shard.take_classic_group(&self.id) {
             group.answer_all(self.effects, error);
-            self.records.push(Record::Group(group.tombstone()));
+            self.records.push(group.tombstone());
             let outgoing = self.shard.outgoing.entry(self.id.clone());
             outgoing.or_default().push_back(group);
         }
@@ -128,7 +127,7 @@ impl Change<'_> {
     /// Stores a classic group in the place of a consumer group that this change has deleted.
     pub(super) fn create_classic_group(&mut self, group: Group) {
         let record = group.metadata_record(|member| member.assignment.clone());
-        self.records.push(Record::Group(record));
+        self.records.push(record);
         self.shard.put_classic_group(group, self.now, self.effects);
     }
 
@@ -186,9 +185,7 @@ impl Effects {
         if changes.iter().all(|changed| changed.records.is_empty()) {
             return self.replies_after_commit.extend(reply);
         }
-        let records = changes.iter().flat_map(Changed::records);
-        let records = Vec::from_iter(records.filter_map(RecordRef::group_record).cloned());
-        self.append(records, AfterAppend::Changes { changes, reply });
+        self.append(Vec::new(), AfterAppend::Changes { changes, reply });
     }
 }
 
@@ -269,35 +266,36 @@ impl GroupShard {
         }
         self.end_sessions_of_absent(&changed.id, &changed.undo);
         for record in changed.records {
-            let is_new_epoch = matches!(
-                record.borrowed().part(),
-                Some(ConsumerRecord::Group(Some(_)))
-            );
+            let is_new_epoch = matches!(record.part(), Some(ConsumerRecord::Group(Some(_))));
             if is_new_epoch && changed.causes.is_empty() {
                 (changed.causes).push(without_member(RebalanceCause::TopicsChanged));
             }
             match record {
-                Record::Share(id, record) => self.shares.on_committed(&id, record),
-                Record::Streams(id, record, fields) => {
+                GroupRecord::Share { group, record } => self.shares.on_committed(&group, record),
+                GroupRecord::Streams {
+                    group,
+                    record,
+                    fields,
+                } => {
                     if is_new_epoch {
                         self.streams.rebalances.fetch_add(1, Ordering::Relaxed);
                     }
-                    self.apply_committed_part(&id, Part::streams(record, fields));
+                    self.apply_committed_part(&group, Part::streams(record, fields));
                 }
-                Record::Group(GroupRecord::Consumer { group, record }) => {
+                GroupRecord::Consumer { group, record } => {
                     if is_new_epoch {
                         effects.actions.push(Action::CountRebalance);
                     }
                     self.apply_committed_part(&group, record.into());
                 }
-                Record::Group(GroupRecord::OffsetCommit {
+                GroupRecord::OffsetCommit {
                     topic, partition, ..
-                }) => self.apply_offset_tombstone(&changed.id, &topic, partition),
-                Record::Group(GroupRecord::GroupMetadata { value: None, .. }) => {
+                } => self.apply_offset_tombstone(&changed.id, &topic, partition),
+                GroupRecord::GroupMetadata { value: None, .. } => {
                     self.take_outgoing(&changed.id, VecDeque::pop_front);
                     self.drop_if_vacant(&changed.id);
                 }
-                Record::Group(GroupRecord::GroupMetadata { value: Some(_), .. }) => {}
+                GroupRecord::GroupMetadata { value: Some(_), .. } => {}
             }
         }
         for cause in changed.causes {
@@ -321,13 +319,12 @@ impl GroupShard {
             heartbeat,
             ..
         } = changed;
-        let records = records.iter().filter_map(|it| it.borrowed().group_record());
         self.remember_refused(heartbeat.filter(|_| error == TOO_LARGE), None);
         let groups = self.appended_mut(group_type);
         let group = groups.entry(id.clone()).or_default();
         group.take_back(undo.clone());
         if error == TOO_LARGE {
-            group.on_too_large(records.clone());
+            group.on_too_large(&records);
         }
         if !group.stored.exists() {
             groups.remove(&id);
@@ -345,7 +342,7 @@ impl GroupShard {
                         group.answer_all(effects, error);
                     }
                 }
-                GroupRecord::Consumer { .. } | GroupRecord::OffsetCommit { .. } => {}
+                _ => {}
             }
         }
     }

@@ -14,7 +14,7 @@ use super::producer::TransactionalBatch;
 use super::replies::{CommitOutcome, GroupReply, JoinReply, ReplyToken, SyncReply};
 use super::timers::{Now, TimerQueue};
 use crate::ids::{GroupId, GroupType, MemberId};
-use crate::records::{GroupRecord, Part, Record, RecordRef};
+use crate::records::{GroupRecord, Part};
 
 /// What must be known to finish, or to undo, the return of a static member.
 #[derive(Clone, Debug)]
@@ -33,7 +33,7 @@ pub struct Changed {
     pub(super) id: GroupId,
     /// Consumer, share or Streams.
     pub(super) group_type: GroupType,
-    pub(super) records: Vec<Record>,
+    pub(super) records: Vec<GroupRecord>,
     /// The values that the records replaced, in record order. Applying them in reverse undoes the change.
     pub(super) undo: Vec<Part>,
     /// Lines for the broker's log, written once the change is committed.
@@ -42,12 +42,6 @@ pub struct Changed {
     pub(super) causes: Vec<Rebalance>,
     /// The heartbeat that caused the change, as a key of [`Refused`](super::memory::Refused).
     pub(super) heartbeat: Option<u64>,
-}
-
-impl Changed {
-    pub(super) fn records(&self) -> impl Iterator<Item = RecordRef<'_>> + Clone {
-        self.records.iter().map(Record::borrowed)
-    }
 }
 
 /// The replies, appends and actions that an operation asks its caller to carry out.
@@ -99,43 +93,23 @@ impl Effects {
     /// Appends offsets and their tombstones, which take effect when they are committed. Without records the request is
     /// answered at once.
     pub(super) fn apply(&mut self, records: Vec<GroupRecord>, token: Option<ReplyToken>) {
-        self.apply_uncopied(records, token);
-        if let Some(append) = self.appends.last_mut() {
-            append.fill_then(|records| records.clone());
-        }
-    }
-
-    /// Like [`apply`](Self::apply), but leaves the records of `then` empty, for [`Append::fill_then`].
-    pub(super) fn apply_uncopied(&mut self, records: Vec<GroupRecord>, token: Option<ReplyToken>) {
         if records.is_empty() {
             let written = token.map(|token| (token, GroupReply::Written(Ok(()))));
             return self.replies.extend(written);
         }
-        let then = AfterAppend::Apply {
-            token,
-            records: Vec::new(),
-        };
-        self.append(records, then);
+        self.append(records, AfterAppend::Apply { token });
     }
 }
 
 impl Append {
-    /// What is to be written, including the records of share and Streams groups, which `records` cannot hold.
-    pub(crate) fn all_records(&self) -> Vec<RecordRef<'_>> {
+    /// What is to be written.
+    pub(crate) fn all_records(&self) -> Vec<&GroupRecord> {
         match &self.then {
-            AfterAppend::Changes { changes, .. } => {
-                changes.iter().flat_map(Changed::records).collect()
-            }
-            _ => self.records.iter().map(RecordRef::Group).collect(),
-        }
-    }
-
-    /// Gives an [`AfterAppend::Apply`] its records, if it was made without them.
-    pub(crate) fn fill_then(&mut self, take: fn(&mut Vec<GroupRecord>) -> Vec<GroupRecord>) {
-        if let AfterAppend::Apply { records, .. } = &mut self.then
-            && records.is_empty()
-        {
-            *records = take(&mut self.records);
+            AfterAppend::Changes { changes, .. } => changes
+                .iter()
+                .flat_map(|changed| &changed.records)
+                .collect(),
+            _ => self.records.iter().collect(),
         }
     }
 }
@@ -143,8 +117,9 @@ impl Append {
 /// Records to append, and what depends on them. They are one batch, unless that would be too large for the log.
 #[derive(Debug)]
 pub struct Append {
+    /// Empty for [`AfterAppend::Changes`], where each change has its own.
     pub records: Vec<GroupRecord>,
-    /// What happens once the records are committed or have failed; passed back through
+    /// What happens once the records are committed or have failed. The append is passed back through
     /// [`GroupShard::on_appended`](super::GroupShard::on_appended).
     pub then: AfterAppend,
 }
@@ -173,7 +148,6 @@ pub enum AfterAppend {
     Apply {
         /// The request that waits, if any.
         token: Option<ReplyToken>,
-        records: Vec<GroupRecord>,
     },
     /// As `Apply`, for a batch that is written as part of a transaction.
     Transactional {
@@ -181,7 +155,6 @@ pub enum AfterAppend {
         token: ReplyToken,
         /// The producer that commits the offsets, or the transaction marker.
         batch: TransactionalBatch,
-        records: Vec<GroupRecord>,
     },
 }
 

@@ -45,9 +45,7 @@ impl GroupShard {
         });
         let mut unused = Vec::from_iter(without_offsets.map(|(id, _)| id.clone()));
         for group in self.groups.values() {
-            let is_unserved =
-                self.unserved.contains_key(&group.id) && group.protocol_type.is_none();
-            if is_unserved || self.in_doubt.contains(&group.id) {
+            if self.in_doubt.contains(&group.id) {
                 continue;
             }
             let consumer_group = self.consumers.get(&group.id);

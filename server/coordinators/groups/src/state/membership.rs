@@ -48,22 +48,22 @@ impl GroupShard {
 
     /// LeaveGroup. The results are in the order of `members`. An `Ok` result is final only once the reply to `token`
     /// reports success.
-    pub fn leave_and_reply(
+    pub fn leave(
         &mut self,
         group_id: &str,
         members: &[LeavingMember],
-        token: Option<ReplyToken>,
+        token: ReplyToken,
         now: Now,
     ) -> (Vec<Result<(), ResponseError>>, Effects) {
         let mut effects = Effects::default();
-        let reply = token.map(|token| (token, GroupReply::Written(Ok(()))));
+        let reply = (token, GroupReply::Written(Ok(())));
         if self.is_consumer_group(group_id) {
             let mut change = self.change(&group_id.into(), now, &mut effects);
             let results = change.leave(members);
-            change.append(reply);
+            change.append(Some(reply));
             return (results, effects);
         }
-        effects.replies_after_commit.extend(reply);
+        effects.replies_after_commit.push(reply);
         let results = self.with_group(group_id, now, &mut effects, |group, step| {
             group.leave(step, members)
         });

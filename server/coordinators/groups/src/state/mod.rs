@@ -60,7 +60,6 @@ pub use membership::LeavingMember;
 pub(crate) use memory::too_large;
 pub use offsets::{CommitRequest, OffsetToCommit};
 pub use producer::{TransactionMarker, TransactionalBatch, TransactionalProducer};
-pub(crate) use replay::LoadedRecord;
 pub use replay::ReplayedRecord;
 pub use replies::{CommitOutcome, GroupReply, JoinMember, JoinReply, ReplyToken, SyncReply};
 pub use shard::GroupShard;

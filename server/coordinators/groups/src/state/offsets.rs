@@ -51,9 +51,8 @@ pub struct OffsetToCommit {
 }
 
 impl GroupShard {
-    /// OffsetCommit. An `Ok` result is final only once the reply to `token` reports success. The records are not copied
-    /// into the append's `then`: the caller moves them there with [`Append::fill_then`] once they are written.
-    pub(crate) fn commit_offsets_uncopied(
+    /// OffsetCommit. An `Ok` result is final only once the reply to `token` reports success.
+    pub fn commit_offsets(
         &mut self,
         request: &CommitRequest,
         token: ReplyToken,
@@ -72,7 +71,7 @@ impl GroupShard {
             return effects.refuse(token, error);
         }
         let (outcome, records) = self.begin_commit(request, false, token, now);
-        effects.apply_uncopied(records, Some(token));
+        effects.apply(records, Some(token));
         (outcome, effects)
     }
 

@@ -12,15 +12,13 @@ use super::shard::GroupShard;
 use super::streams::Live;
 use super::timers::Now;
 use crate::ids::{GroupId, GroupType, shared_text};
-use crate::records::{
-    ConsumerRecord, GroupMetadataValue, GroupRecord, OffsetCommitValue, Part, Record,
-};
+use crate::records::{ConsumerRecord, GroupMetadataValue, GroupRecord, OffsetCommitValue, Part};
 
 /// A record of the log as the loader finds it.
 #[derive(Clone, Debug)]
 pub enum ReplayedRecord {
-    /// A record that takes effect immediately.
-    Plain(GroupRecord),
+    /// A record that takes effect immediately, with its timestamp.
+    Plain(GroupRecord, i64),
     /// A record of a transaction, which takes effect once the transaction is committed.
     Transactional {
         /// The transaction's producer.
@@ -33,45 +31,11 @@ pub enum ReplayedRecord {
         producer_id: i64,
         committed: bool,
     },
-    /// A share or a Streams group was created or deleted.
-    UnservedGroup {
-        group: GroupId,
-        /// Its type; `None` if it was deleted.
-        group_type: Option<GroupType>,
-    },
-}
-
-/// A record of any type of group as the loader finds it.
-#[derive(Clone, Debug)]
-pub(crate) enum LoadedRecord {
-    /// A record that takes effect immediately, with its timestamp.
-    Plain(Record, i64),
-    /// A transaction's record or marker, or any record of a log that knows no share and Streams groups.
-    Replayed(ReplayedRecord),
     /// A record of this group's members, epoch or assignments that cannot be read.
     UnreadableMembership(GroupId),
 }
 
 impl GroupShard {
-    pub(crate) fn load(&mut self, offset: i64, record: LoadedRecord, now: Now) {
-        match record {
-            LoadedRecord::Plain(Record::Group(GroupRecord::Consumer { group, record }), at_ms) => {
-                self.note_epoch(&group, &record, at_ms);
-                self.load_part(GroupType::Consumer, &group, record.into());
-            }
-            LoadedRecord::Plain(Record::Group(record), _) => self.apply(offset, record, now),
-            LoadedRecord::Plain(Record::Share(group, record), _) => {
-                self.load_part(GroupType::Share, &group, record.into());
-            }
-            LoadedRecord::Plain(Record::Streams(group, record, fields), at_ms) => {
-                self.note_epoch(&group, &record, at_ms);
-                self.load_part(GroupType::Streams, &group, Part::streams(record, fields));
-            }
-            LoadedRecord::Replayed(record) => self.replay(offset, record, now),
-            LoadedRecord::UnreadableMembership(group) => _ = self.in_doubt.insert(group),
-        }
-    }
-
     /// Loads one record of a group. The latest record decides the group's type, because an older release that ignored a
     /// group type could reuse the id without writing tombstones. A tombstone deletes nothing in a group of another
     /// type.
@@ -114,19 +78,20 @@ impl GroupShard {
                     .insert(producer_id, group_id, &topic, partition, pending);
             }
             // As in Kafka, only offsets wait for their marker.
-            ReplayedRecord::Plain(record) | ReplayedRecord::Transactional { record, .. } => {
+            ReplayedRecord::Transactional { record, .. } => self.apply(offset, record, now),
+            ReplayedRecord::Plain(record, at_ms) => {
+                if let GroupRecord::Consumer { group, record }
+                | GroupRecord::Streams { group, record, .. } = &record
+                {
+                    self.note_epoch(group, record, at_ms);
+                }
                 self.apply(offset, record, now);
             }
             ReplayedRecord::EndTransaction {
                 producer_id,
                 committed,
             } => self.apply_marker(producer_id, committed, now),
-            ReplayedRecord::UnservedGroup { group, group_type } => {
-                match group_type {
-                    Some(group_type) => self.unserved.insert(group, group_type),
-                    None => self.unserved.remove(&group),
-                };
-            }
+            ReplayedRecord::UnreadableMembership(group) => _ = self.in_doubt.insert(group),
         }
     }
 
@@ -232,6 +197,16 @@ impl GroupShard {
             }
             GroupRecord::Consumer { group, record } => {
                 self.load_part(GroupType::Consumer, &group, record.into());
+            }
+            GroupRecord::Share { group, record } => {
+                self.load_part(GroupType::Share, &group, record.into());
+            }
+            GroupRecord::Streams {
+                group,
+                record,
+                fields,
+            } => {
+                self.load_part(GroupType::Streams, &group, Part::streams(record, fields));
             }
         }
     }

@@ -11,7 +11,7 @@ use kafka_protocol::ResponseError;
 use super::cluster::SharedCluster;
 use super::commit_samples::CommitSamples;
 use super::consumer::{ConsumerGroup, Sessions, StoredGroup, TopicHashes};
-use super::effects::{AfterAppend, Effects, Step};
+use super::effects::{AfterAppend, Append, Effects, Step};
 use super::group::Group;
 use super::memory::Refused;
 use super::pending::PendingOffsets;
@@ -19,7 +19,7 @@ use super::replies::{GroupReply, ReplyToken};
 use super::share::ShareGroups;
 use super::streams::StreamsCommon;
 use super::timers::{Now, TimerKey, TimerQueue};
-use crate::ids::{GroupId, GroupType};
+use crate::ids::GroupId;
 use crate::records::GroupRecord;
 
 /// All groups of one `__consumer_offsets` partition. See [`state`](super).
@@ -37,9 +37,6 @@ pub struct GroupShard {
     pub(super) committed: HashMap<GroupId, StoredGroup>,
     pub(super) shares: ShareGroups,
     pub(super) streams: Arc<StreamsCommon>,
-    /// Share and Streams groups of which the log reports only the id. These ids are reserved, because Apache Kafka
-    /// could not load a consumer group with the same id.
-    pub(super) unserved: HashMap<GroupId, GroupType>,
     /// The groups with a record in the log that could not be read. They may be in use, so their offsets do not expire.
     pub(super) in_doubt: HashSet<GroupId>,
     pub(super) sessions: Sessions,
@@ -59,7 +56,7 @@ pub struct GroupShard {
 impl GroupShard {
     /// A shard without groups, to be filled by [`GroupShard::replay`]. `cluster` has the topics and settings that
     /// consumer groups need.
-    pub fn in_cluster(config: Arc<GroupConfig>, cluster: SharedCluster) -> Self {
+    pub fn new(config: Arc<GroupConfig>, cluster: SharedCluster) -> Self {
         GroupShard {
             config,
             cluster,
@@ -69,7 +66,6 @@ impl GroupShard {
             committed: HashMap::new(),
             shares: ShareGroups::default(),
             streams: Arc::default(),
-            unserved: HashMap::new(),
             in_doubt: HashSet::new(),
             sessions: Sessions::default(),
             topic_hashes: TopicHashes::default(),
@@ -156,7 +152,7 @@ impl GroupShard {
     /// Handles the result of an append: the base offset of the committed batch, or the error it failed with.
     pub fn on_appended(
         &mut self,
-        then: AfterAppend,
+        Append { records, then }: Append,
         result: Result<i64, ResponseError>,
         now: Now,
     ) -> Effects {
@@ -196,7 +192,7 @@ impl GroupShard {
                         Err(error) => (token, reply.failed(error)),
                     }));
             }
-            AfterAppend::Apply { token, records } => {
+            AfterAppend::Apply { token } => {
                 if let Some(token) = token {
                     self.end_commit(&records, token);
                 }
@@ -206,11 +202,7 @@ impl GroupShard {
                     effects.replies.push((token, GroupReply::Written(written)));
                 }
             }
-            AfterAppend::Transactional {
-                token,
-                batch,
-                records,
-            } => {
+            AfterAppend::Transactional { token, batch } => {
                 self.end_commit(&records, token);
                 let written = result
                     .map(|base_offset| self.apply_transactional(base_offset, batch, records, now));

@@ -38,14 +38,7 @@ impl GroupShard {
             effects.apply(records, Some(token));
         } else {
             let batch = TransactionalBatch::Offsets(producer);
-            effects.append(
-                records.clone(),
-                AfterAppend::Transactional {
-                    token,
-                    batch,
-                    records,
-                },
-            );
+            effects.append(records, AfterAppend::Transactional { token, batch });
         }
         (outcome, effects)
     }
@@ -57,7 +50,6 @@ impl GroupShard {
         let then = AfterAppend::Transactional {
             token,
             batch: TransactionalBatch::Marker(marker),
-            records: Vec::new(),
         };
         effects.append(Vec::new(), then);
         effects

@@ -19,12 +19,12 @@ use highwater_coordinator::RecordSize;
 use kafka_protocol::ResponseError;
 
 use super::effects::{AfterAppend, Append};
-use crate::records::{ConsumerRecord, GroupRecord, RecordRef};
+use crate::records::{ConsumerRecord, GroupRecord};
 
 /// The records of an append and their sizes, reordered for splitting into several batches.
 #[derive(Default)]
 pub(crate) struct Units<'a> {
-    pub(crate) records: Vec<RecordRef<'a>>,
+    pub(crate) records: Vec<&'a GroupRecord>,
     pub(crate) sizes: Vec<RecordSize>,
 }
 
@@ -32,15 +32,14 @@ impl Append {
     /// Divides the records into units that may go into different batches. `None` if they are always one batch.
     pub(crate) fn units(&self) -> Result<Option<Units<'_>>, ResponseError> {
         let mut units = Units::default();
-        let records = self.records.iter().map(RecordRef::Group);
         match &self.then {
             AfterAppend::Changes { changes, .. } => {
                 for changed in changes {
-                    units.add(changed.records())?;
+                    units.add(&changed.records)?;
                 }
             }
-            AfterAppend::Apply { .. } if records.clone().all(is_offset_tombstone) => {
-                units.add(records)?;
+            AfterAppend::Apply { .. } if self.records.iter().all(is_offset_tombstone) => {
+                units.add(&self.records)?;
             }
             _ => return Ok(None),
         }
@@ -49,20 +48,17 @@ impl Append {
 }
 
 impl<'a> Units<'a> {
-    fn add(
-        &mut self,
-        change: impl Iterator<Item = RecordRef<'a>> + Clone,
-    ) -> Result<(), ResponseError> {
-        let ends_group = change.clone().any(|record| {
-            matches!(record, RecordRef::Group(GroupRecord::GroupMetadata { .. }))
+    fn add(&mut self, change: &'a [GroupRecord]) -> Result<(), ResponseError> {
+        let ends_group = change.iter().any(|record| {
+            matches!(record, GroupRecord::GroupMetadata { .. })
                 || matches!(record.part(), Some(ConsumerRecord::Group(None)))
         });
-        let goes_first = |record: &RecordRef<'_>| {
+        let goes_first = |record: &&GroupRecord| {
             !ends_group && matches!(record.part(), Some(ConsumerRecord::Group(_)))
         };
-        let others = change.clone().filter(|record| !goes_first(record));
+        let others = change.iter().filter(|record| !goes_first(record));
         let (mut previous, mut buffer) = (None, Vec::new());
-        for record in change.filter(goes_first).chain(others) {
+        for record in change.iter().filter(goes_first).chain(others) {
             let (key, value) =
                 (record.encode(&mut buffer)).or(Err(ResponseError::InvalidRecord))?;
             self.records.push(record);
@@ -78,7 +74,7 @@ impl<'a> Units<'a> {
 }
 
 /// Whether a batch may end between these two records of one change.
-fn is_apart(previous: RecordRef<'_>, next: RecordRef<'_>) -> bool {
+fn is_apart(previous: &GroupRecord, next: &GroupRecord) -> bool {
     use ConsumerRecord::*;
     match (previous.part(), next.part()) {
         // A static member takes over the target of its predecessor.
@@ -90,9 +86,6 @@ fn is_apart(previous: RecordRef<'_>, next: RecordRef<'_>) -> bool {
     }
 }
 
-fn is_offset_tombstone(record: RecordRef<'_>) -> bool {
-    matches!(
-        record.group_record(),
-        Some(GroupRecord::OffsetCommit { value: None, .. })
-    )
+fn is_offset_tombstone(record: &GroupRecord) -> bool {
+    matches!(record, GroupRecord::OffsetCommit { value: None, .. })
 }

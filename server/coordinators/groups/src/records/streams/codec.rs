@@ -23,7 +23,7 @@ use crate::records::fields::{
 };
 use crate::topology::{TaskId, by_subtopology};
 
-pub(in crate::records) const GROUP_KEY: i16 = 17;
+const GROUP_KEY: i16 = 17;
 const MEMBER_KEY: i16 = 19;
 const TARGET_METADATA_KEY: i16 = 20;
 const TARGET_KEY: i16 = 21;

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use highwater_coordinator::{Appended, Commit, LoadedChunk};
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::offsets_log::{Appended, LoadedChunk, OffsetsLog};
+use crate::offsets_log::OffsetsLog;
 use crate::records::GroupRecord;
 use crate::state::{ReplayedRecord, TransactionalBatch};
 
@@ -75,25 +76,33 @@ impl OffsetsLog for MemoryLog {
         &self,
         partition: i32,
         _: i32,
-        records: &[GroupRecord],
-        _: i64,
+        transaction: Option<TransactionalBatch>,
+        records: &[&GroupRecord],
+        now_ms: i64,
     ) -> Result<Appended, ResponseError> {
-        let records = records.iter().cloned().map(ReplayedRecord::Plain);
-        self.push(partition, records.collect())
+        let records = records.iter().copied().cloned();
+        let records = match transaction {
+            Some(batch) => batch.replayed(records.collect()),
+            None => records
+                .map(|it| ReplayedRecord::Plain(it, now_ms))
+                .collect(),
+        };
+        self.push(partition, records)
     }
 
-    fn append_transactional(
+    fn max_batch_bytes(&self, _: i32) -> Result<usize, ResponseError> {
+        Ok(usize::MAX)
+    }
+
+    fn commit_of_end(&self, _: i32, _: i32) -> Result<Option<Commit>, ResponseError> {
+        Ok(None)
+    }
+
+    fn read(
         &self,
         partition: i32,
-        _: i32,
-        batch: TransactionalBatch,
-        records: &[GroupRecord],
-        _: i64,
-    ) -> Result<Appended, ResponseError> {
-        self.push(partition, batch.replayed(records.to_vec()))
-    }
-
-    fn read(&self, partition: i32, from_offset: i64) -> Result<LoadedChunk, ResponseError> {
+        from_offset: i64,
+    ) -> Result<LoadedChunk<ReplayedRecord>, ResponseError> {
         // One record at a time, so that loading takes several reads.
         let partitions = self.partitions.lock();
         let log = partitions

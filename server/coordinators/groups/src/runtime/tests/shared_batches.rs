@@ -3,7 +3,6 @@
 use futures_util::future::join_all;
 
 use super::*;
-use crate::compat::ProgramLog;
 
 const ACCEPTED: Result<(), ResponseError> = Ok(());
 
@@ -19,11 +18,7 @@ fn four_commits(
     let high_watermark = watch::Sender::new(1);
     let log = MemoryLog::new(Some(high_watermark.clone()));
     *log.max_batch_records.lock() = Some(records);
-    let sharing = GroupLog {
-        log: Arc::new(ProgramLog(log.clone())),
-        shares_batches: true,
-    };
-    let coordinator = elected(GroupCoordinator::with_log(config(), sharing, PARTITIONS));
+    let coordinator = coordinator(log.clone());
     let answers = (1..=4).map(|offset| coordinator.commit_offsets(&commit_request("g", offset)));
     let answers = answers.collect();
     (coordinator, log, high_watermark, answers)

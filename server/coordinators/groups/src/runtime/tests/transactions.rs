@@ -38,7 +38,7 @@ async fn a_marker_that_misses_its_coordinator_is_taken_by_the_next() {
     let early = ready(new.write_marker(partition, COMMIT));
     assert_eq!(early, Err(ResponseError::CoordinatorLoadInProgress));
     loaded(&new, "g").await;
-    let unstable = || new.with_offsets_and_unstable("g", |_, unstable| unstable.len());
+    let unstable = || new.fetch_offsets("g", None, -1, |_, unstable| unstable.len());
     assert_eq!((committed(&new, "g"), unstable()), (None, Ok(1)));
     high_watermark.send_replace(3);
     for _ in 0..2 {

@@ -98,10 +98,7 @@ impl ConsumerGroup {
 
     /// Notes that `records` were undone because they were too large for the log, so that the coordinator does not retry
     /// the same downgrade or regular expression result.
-    pub(in crate::state) fn on_too_large<'a>(
-        &mut self,
-        records: impl Iterator<Item = &'a GroupRecord>,
-    ) {
+    pub(in crate::state) fn on_too_large(&mut self, records: &[GroupRecord]) {
         for record in records {
             match record {
                 GroupRecord::GroupMetadata { value: Some(_), .. } => {

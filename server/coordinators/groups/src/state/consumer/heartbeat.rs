@@ -99,8 +99,7 @@ impl Change<'_> {
             return Ok(());
         }
         let id = &self.id;
-        let is_taken =
-            is_streams || self.shard.unserved.contains_key(id) || self.shard.is_share_group(id);
+        let is_taken = is_streams || self.shard.is_share_group(id);
         if member_epoch == JOIN && !is_taken {
             return self.upgrade();
         }

@@ -100,7 +100,6 @@ impl GroupShard {
     /// Whether the id belongs to a share group, including uncommitted changes.
     pub(crate) fn is_share_group(&self, group_id: &str) -> bool {
         self.shares.appended.contains_key(group_id)
-            || self.unserved.get(group_id) == Some(&GroupType::Share)
     }
 
     /// Makes the share groups that were loaded ready for requests, and starts the sessions of their members.
@@ -132,7 +131,6 @@ impl Change<'_> {
         let (id, shard) = (&self.id, &self.shard);
         let is_taken = shard.consumers.contains_key(id)
             || shard.groups.contains_key(id)
-            || shard.unserved.contains_key(id)
             || shard.pending.all(id).next().is_some();
         if is_taken {
             Err(Refusal::no_group(format!(

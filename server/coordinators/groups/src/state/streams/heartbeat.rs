@@ -101,7 +101,6 @@ impl Change<'_> {
         let (id, shard) = (&self.id, &self.shard);
         let classic = shard.groups.get(id);
         let is_taken = self.group.stored.exists()
-            || shard.unserved.contains_key(id)
             || shard.is_share_group(id)
             || classic.is_some_and(|group| member_epoch != JOIN || !group.members.is_empty());
         if member_epoch == JOIN && !is_taken {

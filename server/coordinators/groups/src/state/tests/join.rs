@@ -24,10 +24,13 @@ fn a_lone_member_leads_generation_one() {
 fn a_new_group_is_written_empty_as_kafka_does() {
     let mut h = Harness::without_delay();
     h.join(newcomer("g", "a"));
-    let ReplayedRecord::Plain(GroupRecord::GroupMetadata {
-        group,
-        value: Some(value),
-    }) = &h.log[0]
+    let ReplayedRecord::Plain(
+        GroupRecord::GroupMetadata {
+            group,
+            value: Some(value),
+        },
+        _,
+    ) = &h.log[0]
     else {
         panic!("{:?}", h.log);
     };
@@ -456,12 +459,11 @@ fn a_batch_of_leaves_is_answered_one_by_one() {
         leaving("", None),
         leaving("b", None),
     ];
-    let (results, effects) = h.shard.leave("g", &members, h.now);
-    h.run_effects(effects);
+    let results = h.leave_all("g", &members);
     let unknown = Err(ResponseError::UnknownMemberId);
     assert_eq!(results, [unknown, Ok(()), unknown, unknown, Ok(())]);
     assert_eq!(h.state("g"), GroupState::Empty);
-    let (results, _) = h.shard.leave("unknown", &members, h.now);
+    let results = h.leave_all("unknown", &members);
     assert_eq!(results, [unknown; 5]);
 }
 

@@ -95,7 +95,7 @@ struct Harness {
     batch_ends: Vec<usize>,
     /// Appends are not committed until [`Harness::commit`].
     holds_commits: bool,
-    uncommitted: VecDeque<(i64, AfterAppend)>,
+    uncommitted: VecDeque<(i64, Append)>,
     /// Sent when all appends are committed.
     after_commit: Vec<(ReplyToken, GroupReply)>,
     searches: Vec<RegexSearch>,
@@ -106,7 +106,7 @@ impl Harness {
         let config = Arc::new(config);
         let cluster = SharedCluster::default();
         let mut harness = Harness {
-            shard: GroupShard::in_cluster(config.clone(), cluster.clone()),
+            shard: GroupShard::new(config.clone(), cluster.clone()),
             cluster,
             config,
             now: Now {
@@ -154,28 +154,32 @@ impl Harness {
                     self.searches.push(search);
                 }
             }
-            for mut append in effects.appends {
-                let result = match self.append_error.take().or_else(|| self.cut(&mut append)) {
+            for append in effects.appends {
+                let mut records = append.all_records();
+                let result = match self
+                    .append_error
+                    .take()
+                    .or_else(|| self.cut(&append, &mut records))
+                {
                     Some(error) => Err(error),
                     None => {
                         let base_offset = self.log.len() as i64;
-                        let records = append.records.iter().map(read_back);
+                        let records = records.into_iter().map(read_back);
+                        let at_ms = self.now.wall_ms;
                         self.log.extend(match append.then {
                             AfterAppend::Transactional { batch, .. } => {
                                 batch.replayed(records.collect())
                             }
-                            _ => records.map(ReplayedRecord::Plain).collect(),
+                            _ => records.map(|it| ReplayedRecord::Plain(it, at_ms)).collect(),
                         });
                         Ok(base_offset)
                     }
                 };
                 match result {
                     Ok(base_offset) if self.holds_commits => {
-                        self.uncommitted.push_back((base_offset, append.then));
+                        self.uncommitted.push_back((base_offset, append));
                     }
-                    result => {
-                        to_do.push_back(self.shard.on_appended(append.then, result, self.now))
-                    }
+                    result => to_do.push_back(self.shard.on_appended(append, result, self.now)),
                 }
             }
         }
@@ -186,7 +190,11 @@ impl Harness {
     }
 
     /// Puts the records into the order of their batches, or refuses them.
-    fn cut(&mut self, append: &mut Append) -> Option<ResponseError> {
+    fn cut<'a>(
+        &mut self,
+        append: &'a Append,
+        records: &mut Vec<&'a GroupRecord>,
+    ) -> Option<ResponseError> {
         let units = append.units().unwrap()?;
         let fits = |batch: &Range<usize>| {
             let sizes = units.sizes[batch.clone()].iter();
@@ -198,12 +206,7 @@ impl Harness {
         };
         self.batch_ends = Vec::from_iter(batches.iter().map(|batch| self.log.len() + batch.end));
         if batches.len() > 1 {
-            append.records = Vec::from_iter(
-                units
-                    .records
-                    .iter()
-                    .map(|record| record.group_record().unwrap().clone()),
-            );
+            *records = units.records;
         }
         None
     }
@@ -220,8 +223,8 @@ impl Harness {
 
     /// Everything that was appended is committed.
     fn commit(&mut self) {
-        while let Some((base_offset, then)) = self.uncommitted.pop_front() {
-            let effects = self.shard.on_appended(then, Ok(base_offset), self.now);
+        while let Some((base_offset, append)) = self.uncommitted.pop_front() {
+            let effects = self.shard.on_appended(append, Ok(base_offset), self.now);
             self.run_effects(effects);
         }
     }
@@ -261,16 +264,14 @@ impl Harness {
 
     /// As a restart, but what was not committed is lost.
     fn fail_over(&mut self) {
-        for (base_offset, then) in self.uncommitted.drain(..) {
+        for (base_offset, append) in self.uncommitted.drain(..) {
             self.log.truncate(base_offset as usize);
-            if let AfterAppend::Apply {
-                token: Some(token), ..
-            }
+            if let AfterAppend::Apply { token: Some(token) }
             | AfterAppend::Changes {
                 reply: Some((token, _)),
                 ..
             }
-            | AfterAppend::Transactional { token, .. } = then
+            | AfterAppend::Transactional { token, .. } = append.then
             {
                 self.outstanding.remove(&token);
             }
@@ -279,7 +280,7 @@ impl Harness {
     }
 
     fn replayed(&self) -> GroupShard {
-        let mut shard = GroupShard::in_cluster(self.config.clone(), self.cluster.clone());
+        let mut shard = GroupShard::new(self.config.clone(), self.cluster.clone());
         for (offset, record) in (0..).zip(&self.log) {
             shard.replay(offset, record.clone(), self.now);
         }
@@ -338,9 +339,18 @@ impl Harness {
             instance_id: None,
             reason: "test".into(),
         };
-        let (results, effects) = self.shard.leave(group, &[leaving], self.now);
+        self.leave_all(group, &[leaving])[0]
+    }
+
+    fn leave_all(
+        &mut self,
+        group: &str,
+        members: &[LeavingMember],
+    ) -> Vec<Result<(), ResponseError>> {
+        let token = self.token();
+        let (results, effects) = self.shard.leave(group, members, token, self.now);
         self.run_effects(effects);
-        results[0]
+        results
     }
 
     fn commit_request(&mut self, request: &CommitRequest) -> (CommitOutcome, ReplyToken) {

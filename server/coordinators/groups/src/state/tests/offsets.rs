@@ -285,7 +285,8 @@ fn offsets_of_a_transaction_hold_when_it_is_committed_unless_a_later_one_came() 
     assert_eq!(committed(&h, "g"), None);
     h.shard.replay(2, end(2, false), h.now);
     assert_eq!(committed(&h, "g"), None);
-    h.shard.replay(3, ReplayedRecord::Plain(record(30)), h.now);
+    h.shard
+        .replay(3, ReplayedRecord::Plain(record(30), 0), h.now);
     h.shard.replay(4, end(1, true), h.now);
     assert_eq!(committed(&h, "g"), Some(30), "30 was written after 10");
     h.shard.replay(5, transactional(1, 40), h.now);

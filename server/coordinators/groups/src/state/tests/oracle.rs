@@ -10,12 +10,12 @@ fn expected(log: &[ReplayedRecord]) -> (BTreeMap<Key, i64>, BTreeSet<Key>) {
     let (mut next_marker, mut deleted) = (BTreeMap::new(), BTreeSet::new());
     for replayed in log.iter().rev() {
         let (record, counts) = match replayed {
-            ReplayedRecord::Plain(record) => (record, Some(true)),
+            ReplayedRecord::Plain(record, _) => (record, Some(true)),
             ReplayedRecord::Transactional {
                 producer_id,
                 record,
             } => (record, next_marker.get(producer_id).copied()),
-            ReplayedRecord::UnservedGroup { .. } => continue,
+            ReplayedRecord::UnreadableMembership(_) => continue,
             ReplayedRecord::EndTransaction {
                 producer_id,
                 committed,

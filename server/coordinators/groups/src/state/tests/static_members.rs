@@ -80,7 +80,7 @@ fn whoever_uses_the_old_id_is_fenced() {
         instance_id: Some("i".into()),
         reason: "".into(),
     };
-    let (results, _) = h.shard.leave("g", &[leaving], h.now);
+    let results = h.leave_all("g", &[leaving]);
     assert_eq!(results, [fenced]);
 }
 
@@ -123,8 +123,7 @@ fn a_static_member_leaves_by_its_instance_id() {
         instance_id: Some("i".into()),
         reason: "".into(),
     };
-    let (results, effects) = h.shard.leave("g", &[leaving], h.now);
-    h.run_effects(effects);
+    let results = h.leave_all("g", &[leaving]);
     assert_eq!(results, [Ok(())]);
     assert_eq!(h.state("g"), GroupState::Empty);
     assert!(h.group("g").static_members.is_empty());

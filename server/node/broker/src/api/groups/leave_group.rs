@@ -31,7 +31,7 @@ pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: LeaveGrou
         vec![MemberIdentity::default().with_member_id(request.member_id)]
     };
     let leaving: Vec<_> = members.iter().map(leaving_member).collect();
-    let left = part.groups.leave_and_wait(&request.group_id, &leaving);
+    let left = part.groups.leave(&request.group_id, &leaving);
     reply(ctx, left, move |ctx, left| {
         respond(ctx, &sender, members, left)
     })

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::world::RawRecord;
 use super::*;
-use crate::records::{RecordRef, share};
+use crate::records::{GroupRecord, share};
 
 /// Key and value. "a" joins and gets "foo", "b" joins, "a" subscribes to nothing, both leave, and the offsets and the
 /// group are deleted.
@@ -64,9 +64,11 @@ fn raw(line: &str) -> RawRecord {
 #[test]
 fn records_are_written_back_byte_for_byte() {
     for (key, value) in RECORDS.map(raw) {
-        let (group, record) = share::decode(&key, value.as_deref()).unwrap().unwrap();
+        let record = GroupRecord::decode(&key, value.as_deref())
+            .unwrap()
+            .unwrap();
         let mut buffer = Vec::new();
-        let written = RecordRef::Share(&group, &record).encode(&mut buffer);
+        let written = record.encode(&mut buffer);
         assert_eq!(written, Ok((&key[..], value.as_deref())));
     }
 }

@@ -61,11 +61,7 @@ impl World {
             Arc::<ByteLog>::default(),
             Arc::<ShareCoordinator>::default(),
         );
-        let batches = GroupLog {
-            log: log.clone(),
-            shares_batches: false,
-        };
-        let groups = GroupCoordinator::with_log(config(), batches, 1);
+        let groups = GroupCoordinator::new(config(), log.clone(), 1);
         groups.set_share_persister(share.clone());
         groups.on_elected(0, 0);
         let world = World {
@@ -211,17 +207,4 @@ impl World {
     fn initialized(&self) -> Vec<TopicIdPartition> {
         Vec::from_iter(self.groups.initialized_share_partitions("g").unwrap())
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_program_s_own_log_is_given_no_record_of_a_share_group() {
-    let log = MemoryLog::new(None);
-    let groups = coordinator(log.clone());
-    groups.set_share_persister(Arc::<ShareCoordinator>::default());
-    let refusal = wait(groups.share_heartbeat(&joining("a")))
-        .await
-        .unwrap_err();
-    assert_eq!(refusal.error, ResponseError::UnknownServerError);
-    assert!(log.batches.lock().is_empty());
-    assert_eq!(groups.group_type("g"), Ok(None));
 }

@@ -10,10 +10,10 @@ use highwater_share::{
 use parking_lot::Mutex;
 
 use super::*;
-use crate::offsets_log::Appended;
-use crate::record_log::RecordLog;
-use crate::records::{Record, RecordRef};
-use crate::state::{LoadedRecord, TransactionalBatch};
+use crate::offsets_log::OffsetsLog;
+use crate::records::GroupRecord;
+use crate::state::{ReplayedRecord, TransactionalBatch};
+use highwater_coordinator::Appended;
 
 pub(super) type RawRecord = (Vec<u8>, Option<Vec<u8>>);
 
@@ -51,7 +51,7 @@ impl ByteLog {
         records.retain(|(key, value)| places.next() == Some(last[key]) && value.is_some());
     }
 
-    fn push(&self, records: &[RecordRef<'_>]) -> Result<Appended, ResponseError> {
+    fn push(&self, records: &[&GroupRecord]) -> Result<Appended, ResponseError> {
         let mut refuses_after = self.refuses_after.lock();
         if let Some(count) = refuses_after.take() {
             *refuses_after = Some(
@@ -80,13 +80,13 @@ impl ByteLog {
     }
 }
 
-impl RecordLog for ByteLog {
+impl OffsetsLog for ByteLog {
     fn append(
         &self,
         _: i32,
         _: i32,
         _: Option<TransactionalBatch>,
-        records: &[RecordRef<'_>],
+        records: &[&GroupRecord],
         _: i64,
     ) -> Result<Appended, ResponseError> {
         self.push(records)
@@ -100,9 +100,12 @@ impl RecordLog for ByteLog {
         Ok(None)
     }
 
-    fn read(&self, _: i32, _: i64) -> Result<LoadedChunk<LoadedRecord>, ResponseError> {
+    fn read(&self, _: i32, _: i64) -> Result<LoadedChunk<ReplayedRecord>, ResponseError> {
         let decode = |(key, value): &RawRecord| {
-            LoadedRecord::Plain(Record::decode(key, value.as_deref()).unwrap().unwrap(), 0)
+            ReplayedRecord::Plain(
+                GroupRecord::decode(key, value.as_deref()).unwrap().unwrap(),
+                0,
+            )
         };
         Ok(LoadedChunk {
             records: (0..).zip(self.records.lock().iter().map(decode)).collect(),

@@ -95,7 +95,7 @@ fn any_compaction_of_the_log_loads_to_the_same_group() {
         h.told(request).unwrap();
     }
     let key = |record: &ReplayedRecord| match record {
-        ReplayedRecord::Plain(record) => record.key().unwrap(),
+        ReplayedRecord::Plain(record, _) => record.key().unwrap(),
         other => panic!("{other:?}"),
     };
     let (whole, expected) = (h.log.clone(), h.described());
@@ -120,7 +120,7 @@ fn an_assignment_whose_member_is_missing_times_out() {
     h.log.retain(|record| {
         !matches!(record, ReplayedRecord::Plain(GroupRecord::Consumer {
             record: ConsumerRecord::Member(id, _), ..
-        }) if &**id == "b")
+        }, _) if &**id == "b")
     });
     h.restart();
     h.advance(CONSUMER_SESSION_MS - 1);

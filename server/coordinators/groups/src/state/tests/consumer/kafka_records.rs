@@ -73,7 +73,10 @@ fn a_group_of_apache_kafka_goes_on_in_its_epoch() {
     let mut h = Harness::with_topic(1);
     let foo = Uuid::from_u128(0x21049c0e_46f5_4bd5_95cd_31ed03574771);
     h.create_topic("foo", foo, 3);
-    h.log = RECORDS.map(decoded).map(ReplayedRecord::Plain).into();
+    h.log = RECORDS
+        .map(decoded)
+        .map(|it| ReplayedRecord::Plain(it, h.now.wall_ms))
+        .into();
     h.restart();
     let released = ConsumerHeartbeat {
         group_id: "one".into(),

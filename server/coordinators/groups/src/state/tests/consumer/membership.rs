@@ -138,10 +138,13 @@ fn a_storm_of_joins_makes_few_assignments() {
     let is_assignment = |record: &&ReplayedRecord| {
         matches!(
             record,
-            ReplayedRecord::Plain(GroupRecord::Consumer {
-                record: ConsumerRecord::TargetMetadata(_),
-                ..
-            })
+            ReplayedRecord::Plain(
+                GroupRecord::Consumer {
+                    record: ConsumerRecord::TargetMetadata(_),
+                    ..
+                },
+                _
+            )
         )
     };
     assert_eq!(h.log.iter().filter(is_assignment).count(), 2);

@@ -73,24 +73,3 @@ fn partitions_of_a_member_whose_new_regex_matches_nothing_go_to_the_others() {
     h.run_searches();
     assert_eq!(h.told(beat("a", 2)), Ok((3, Some(vec![0, 1]))));
 }
-
-#[test]
-fn the_ids_of_share_and_streams_groups_are_not_taken() {
-    for group_type in [GroupType::Share, GroupType::Streams] {
-        let mut h = Harness::with_topic(1);
-        h.must_commit(&commit("g", "", -1, 5));
-        h.log.push(ReplayedRecord::UnservedGroup {
-            group: "g".into(),
-            group_type: Some(group_type),
-        });
-        h.restart();
-        assert_eq!(h.told(joining("a")), Err(ResponseError::GroupIdNotFound));
-        h.advance(2 * h.config.offsets_retention_ms);
-        assert_eq!(h.log.len(), 2);
-        let token = h.join(newcomer("g", "c"));
-        assert_eq!(
-            h.join_error(token).is_some(),
-            group_type == GroupType::Share
-        );
-    }
-}

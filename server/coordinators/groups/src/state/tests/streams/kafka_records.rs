@@ -67,7 +67,7 @@ fn create_topics_of_kafka(app: &mut App) {
 }
 
 fn written_back(key: &[u8], value: Option<&[u8]>) -> RawRecord {
-    encoded(Record::decode(key, value).unwrap().unwrap().borrowed())
+    encoded(&GroupRecord::decode(key, value).unwrap().unwrap())
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_value_that_ends_early_is_an_error() {
     for (key, value) in RECORDS.map(raw) {
         let value = value.unwrap_or_default();
         for length in 0..value.len() {
-            assert!(Record::decode(&key, Some(&value[..length])).is_err());
+            assert!(GroupRecord::decode(&key, Some(&value[..length])).is_err());
         }
     }
 }
@@ -92,8 +92,14 @@ fn a_value_that_ends_early_is_an_error() {
 #[test]
 fn active_tasks_without_an_epoch_have_that_of_their_member() {
     let (key, value) = raw("0016000167000161 0000000000070000000601020230020000000100010101010100");
-    let record = Record::decode(&key, value.as_deref()).unwrap().unwrap();
-    let Record::Streams(_, _, StreamsFields::Current(current)) = &record else {
+    let record = GroupRecord::decode(&key, value.as_deref())
+        .unwrap()
+        .unwrap();
+    let GroupRecord::Streams {
+        fields: StreamsFields::Current(current),
+        ..
+    } = &record
+    else {
         panic!("{record:?}");
     };
     assert_eq!(current.active_since, [(("0".into(), 1), 7)].into());

@@ -7,7 +7,6 @@ use highwater_replication::cluster::records::{PartitionRecord, RemoveTopicRecord
 use super::*;
 use crate::ids::GroupType;
 use crate::records::streams::StreamsFields;
-use crate::records::{Record, RecordRef};
 
 mod durability;
 mod kafka_records;
@@ -20,7 +19,7 @@ const STREAMS_SESSION_MS: i64 = 45_000;
 
 type RawRecord = (Vec<u8>, Option<Vec<u8>>);
 
-fn encoded(record: RecordRef<'_>) -> RawRecord {
+fn encoded(record: &GroupRecord) -> RawRecord {
     let mut buffer = Vec::new();
     let (key, value) = record.encode(&mut buffer).unwrap();
     (key.to_vec(), value.map(<[u8]>::to_vec))
@@ -145,7 +144,7 @@ impl App {
         let mut app = App {
             cluster: SharedCluster::default(),
             common: Arc::default(),
-            shard: GroupShard::new(Arc::default()),
+            shard: GroupShard::new(Arc::default(), SharedCluster::default()),
             now: Now {
                 wall_ms: 1_000_000,
                 monotonic_ms: 0,
@@ -247,7 +246,7 @@ impl App {
             if result.is_ok() {
                 self.log.extend(records.into_iter().map(encoded));
             }
-            let effects = self.shard.on_appended(append.then, result, self.now);
+            let effects = self.shard.on_appended(append, result, self.now);
             self.run(effects);
         }
     }
@@ -315,13 +314,13 @@ impl App {
     }
 
     fn loaded(&self) -> GroupShard {
-        let shard = GroupShard::in_cluster(Arc::default(), self.cluster.clone());
+        let shard = GroupShard::new(Arc::default(), self.cluster.clone());
         let mut shard = shard.with_streams_common(self.common.clone());
         for (offset, (key, value)) in (0..).zip(&self.log) {
-            let record = Record::decode(key, value.as_deref()).unwrap().unwrap();
-            shard.load(
+            let record = GroupRecord::decode(key, value.as_deref()).unwrap().unwrap();
+            shard.replay(
                 offset,
-                LoadedRecord::Plain(record, self.now.wall_ms),
+                ReplayedRecord::Plain(record, self.now.wall_ms),
                 self.now,
             );
         }

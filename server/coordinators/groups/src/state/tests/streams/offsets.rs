@@ -146,14 +146,14 @@ fn an_empty_group_changes_to_classic_and_back_with_its_offsets() {
         instance_id: None,
         reason: "".into(),
     };
-    let (results, _) = app.shard.leave("g", &[leaving("a")], app.now);
+    let (results, _) = app.shard.leave("g", &[leaving("a")], 1, app.now);
     assert_eq!(results, [Err(ResponseError::UnknownMemberId)]);
     app.send(beat("a", -1)).unwrap();
 
     assert_eq!(app.join_classic(), None);
     assert_eq!(app.shard.group_type("g"), Some(GroupType::Classic));
     assert_eq!(app.told(joining("a", "p")), "GroupIdNotFound");
-    let (_, effects) = app.shard.leave("g", &[leaving("classic")], app.now);
+    let (_, effects) = app.shard.leave("g", &[leaving("classic")], 1, app.now);
     app.run(effects);
     assert_eq!(app.told(joining("a", "p")), "2: 0_0 0_1 1_0 1_1");
     for _ in 0..2 {

@@ -3,11 +3,11 @@
 use highwater_coordinator::{Appended, Commit, LoadedChunk, coordinator_error};
 use kafka_protocol::ResponseError;
 
-use crate::records::RecordRef;
-use crate::state::{LoadedRecord, TransactionalBatch};
+use crate::records::GroupRecord;
+use crate::state::{ReplayedRecord, TransactionalBatch};
 
 /// The partitions of `__consumer_offsets` that this broker leads. Errors are those of a produce.
-pub(crate) trait RecordLog: Send + Sync + 'static {
+pub trait OffsetsLog: Send + Sync + 'static {
     /// Appends `records` as one batch with acks=all, as leader in `leader_epoch`. With `transaction`, the batch holds
     /// offsets of that transaction or is its marker.
     fn append(
@@ -15,7 +15,7 @@ pub(crate) trait RecordLog: Send + Sync + 'static {
         partition: i32,
         leader_epoch: i32,
         transaction: Option<TransactionalBatch>,
-        records: &[RecordRef<'_>],
+        records: &[&GroupRecord],
         now_ms: i64,
     ) -> Result<Appended, ResponseError>;
 
@@ -24,7 +24,7 @@ pub(crate) trait RecordLog: Send + Sync + 'static {
         &self,
         partition: i32,
         from_offset: i64,
-    ) -> Result<LoadedChunk<LoadedRecord>, ResponseError>;
+    ) -> Result<LoadedChunk<ReplayedRecord>, ResponseError>;
 
     /// Whether the log is empty, so that the partition can be loaded without a blocking thread.
     fn is_empty(&self, partition: i32) -> bool;

@@ -25,11 +25,12 @@ use std::collections::BTreeSet;
 use highwater_types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
 
 use super::brokers::check_broker_epoch;
+use super::election_context::ElectionContext;
 use super::error::ClusterError;
 use super::image::{ClusterImage, PartitionImage, TopicImage};
 use super::partition_change::PartitionChangeBuilder;
 use super::records::{MetadataRecord, NO_LEADER_CHANGE, PartitionChangeRecord};
-use super::topic_rules::{ReplicationDefaults, TopicRules};
+use super::topic_rules::TopicRules;
 
 /// The ISR that a leader asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,13 +77,12 @@ pub type IsrProposalResult = Result<PartitionState, ClusterError>;
 /// Decides an AlterPartition request of the leader `broker_id`. Returns its records,
 /// and a result for each proposal, in order. An error refuses the whole request.
 pub fn alter_partition(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     broker_id: BrokerId,
     broker_epoch: BrokerEpoch,
     proposals: &[IsrProposal],
 ) -> Result<(Vec<MetadataRecord>, Vec<IsrProposalResult>), ClusterError> {
-    check_broker_epoch(image, broker_id, broker_epoch)?;
+    check_broker_epoch(context.image, broker_id, broker_epoch)?;
     let mut records = Vec::new();
     let mut changed: BTreeSet<(TopicId, i32)> = BTreeSet::new();
     let results = proposals
@@ -98,7 +98,7 @@ pub fn alter_partition(
                 ));
             }
             let before = records.len();
-            let result = decide_proposal(image, defaults, broker_id, proposal, &mut records);
+            let result = decide_proposal(context, broker_id, proposal, &mut records);
             if records.len() > before {
                 changed.insert(key);
             }
@@ -112,21 +112,21 @@ pub fn alter_partition(
 /// partition as it will be. A change that completes a reassignment and moves the leadership is made
 /// too, but answered with NEW_LEADER_ELECTED.
 fn decide_proposal(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     sender: BrokerId,
     proposal: &IsrProposal,
     records: &mut Vec<MetadataRecord>,
 ) -> IsrProposalResult {
+    let image = context.image;
     let topic = image.topic_by_id(proposal.topic_id);
     let topic = topic.ok_or(ClusterError::UnknownTopicId)?;
     let partition = topic
         .partition(proposal.partition)
         .ok_or_else(ClusterError::unknown_topic)?;
-    let rules = TopicRules::of(image, topic, defaults);
+    let rules = context.rules(topic);
     validate(image, &rules, topic, partition, sender, proposal)
         .inspect_err(|refusal| records.extend(make_refusal_final(image, proposal, refusal)))?;
-    let builder = PartitionChangeBuilder::new(image, &rules, proposal.partition, partition)
+    let builder = PartitionChangeBuilder::new(context, &rules, proposal.partition, partition)
         .election_of_topic()
         .target_isr(proposal.new_isr.iter().map(|(id, _)| *id).collect())
         .target_recovering(proposal.recovering);

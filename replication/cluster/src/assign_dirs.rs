@@ -7,11 +7,11 @@ use highwater_types::{BrokerEpoch, BrokerId, TopicId};
 use uuid::Uuid;
 
 use super::brokers::check_broker_epoch;
+use super::election_context::ElectionContext;
 use super::error::{ClusterError, EntryResult};
-use super::image::{ClusterImage, PartitionImage};
-use super::partition_change::PartitionChangeBuilder;
+use super::image::PartitionImage;
+use super::partition_change::{PartitionChangeBuilder, Transition};
 use super::records::MetadataRecord;
-use super::topic_rules::{ReplicationDefaults, TopicRules};
 
 /// The log directory of one replica of the reporting broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,12 +25,12 @@ pub struct DirectoryAssignment {
 /// in order. A replica in an offline directory leaves the ISR and stops leading. An error refuses
 /// the whole request.
 pub fn assign_replicas_to_dirs(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     broker_id: BrokerId,
     broker_epoch: BrokerEpoch,
     assignments: &[DirectoryAssignment],
 ) -> Result<(Vec<MetadataRecord>, Vec<EntryResult>), ClusterError> {
+    let image = context.image;
     check_broker_epoch(image, broker_id, broker_epoch)?;
     let mut records = Vec::new();
     // If a partition is named twice, the second entry is applied to the result of the first.
@@ -57,12 +57,14 @@ pub fn assign_replicas_to_dirs(
             ))));
             continue;
         }
-        let rules = TopicRules::of(image, topic, defaults);
+        let rules = context.rules(topic);
         let mut builder =
-            PartitionChangeBuilder::new(image, &rules, assignment.partition, partition)
+            PartitionChangeBuilder::new(context, &rules, assignment.partition, partition)
                 .target_directory(broker_id, assignment.directory);
         if !image.is_directory_online(broker_id, assignment.directory) {
-            builder = builder.election_of_topic().departing(broker_id);
+            builder = builder
+                .election_of_topic()
+                .transition(Transition::Departs(broker_id));
         }
         if let Some(record) = builder.build() {
             let mut changed = partition.clone();

@@ -8,81 +8,48 @@ use highwater_types::{BrokerEpoch, BrokerId};
 use uuid::Uuid;
 
 use super::brokers::{check_broker_epoch, registered};
+use super::election_context::ElectionContext;
 use super::error::ClusterError;
-use super::image::{BrokerRegistration, ClusterImage, PartitionImage};
-use super::partition_change::PartitionChangeBuilder;
+use super::image::{BrokerRegistration, PartitionImage};
+use super::partition_change::{LastResort, PartitionChangeBuilder, Transition};
 use super::records::{
     BEGIN_SHUTDOWN, BrokerRegistrationChangeRecord, FENCE, MetadataRecord, UNFENCE,
     UnregisterBrokerRecord,
 };
-use super::topic_rules::{ReplicationDefaults, TopicRules};
 
-/// A change of a broker's state, as far as it affects partitions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Transition {
-    /// The broker leaves the ISR and cannot lead.
-    Departs(BrokerId),
-    /// The broker can lead again.
-    Arrives(BrokerId),
-    /// The broker may have lost records: it leaves the ISR and the eligible leader replicas.
-    UncleanShutdown(BrokerId),
-}
-
-/// Adds to `records` the change that a broker's `transition` causes in each partition that
-/// `is_affected` selects, with an election where one is needed. The order is by topic name and
-/// partition.
+/// The change that a broker's `transition` causes in each partition that `is_affected` selects, with an election where
+/// one is needed.
 pub(super) fn partition_changes(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     transition: Transition,
-    is_affected: impl Fn(&PartitionImage) -> bool,
-    records: &mut Vec<MetadataRecord>,
-) {
-    for topic in image.topics() {
-        // The rules are read lazily, because most topics are not affected.
-        let mut rules = None;
-        for (partition_id, partition) in topic.partitions.iter().enumerate() {
-            if !is_affected(partition) {
-                continue;
-            }
-            let rules = rules.get_or_insert_with(|| TopicRules::of(image, topic, defaults));
-            let builder = PartitionChangeBuilder::new(image, rules, partition_id as i32, partition)
-                .election_of_topic();
-            let change = match transition {
-                Transition::Departs(broker) => builder.departing(broker).build(),
-                Transition::Arrives(broker) => builder.arriving(broker).build_or_begin_anew(),
-                Transition::UncleanShutdown(broker) => builder.unclean_shutdown(broker).build(),
-            };
-            records.extend(change.map(MetadataRecord::from));
-        }
-    }
+    is_affected: impl Fn(&PartitionImage) -> bool + Copy,
+) -> Vec<MetadataRecord> {
+    let changes = context.changes(is_affected, |rules, index, partition| {
+        let change = PartitionChangeBuilder::new(context, rules, index, partition)
+            .election_of_topic()
+            .transition(transition);
+        let anew = match transition {
+            Transition::Arrives(_) => change.beginning_anew(),
+            Transition::Departs(_) | Transition::UncleanShutdown(_) => None,
+        };
+        change.build_with(anew.unwrap_or(LastResort::Uncontested))
+    });
+    changes.collect()
 }
 
 /// The partition changes that take broker `id` out of every ISR and move its leaderships.
-fn departures(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
-    id: BrokerId,
-) -> Vec<MetadataRecord> {
-    let mut records = Vec::new();
-    partition_changes(
-        image,
-        defaults,
-        Transition::Departs(id),
-        in_isr(id),
-        &mut records,
-    );
-    records
+pub(super) fn departures(context: ElectionContext<'_>, id: BrokerId) -> Vec<MetadataRecord> {
+    let in_isr = |partition: &PartitionImage| partition.isr.contains(&id);
+    partition_changes(context, Transition::Departs(id), in_isr)
 }
 
 /// The records that fence a broker: it first leaves its ISRs and leaderships, and then is fenced.
 pub fn fence_broker(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     id: BrokerId,
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
-    let broker = registered(image, id)?;
-    let mut records = departures(image, defaults, id);
+    let broker = registered(context.image, id)?;
+    let mut records = departures(context, id);
     records.push(registration_change(broker, |change| change.fenced = FENCE));
     Ok(records)
 }
@@ -90,54 +57,49 @@ pub fn fence_broker(
 /// The records that unfence a registered broker, and then elect it where a partition has no leader
 /// and the broker may lead.
 pub fn unfence_broker(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     id: BrokerId,
     epoch: BrokerEpoch,
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
-    check_broker_epoch(image, id, epoch)?;
-    let broker = registered(image, id)?;
+    check_broker_epoch(context.image, id, epoch)?;
+    let broker = registered(context.image, id)?;
     let mut records = vec![registration_change(broker, |change| {
         change.fenced = UNFENCE
     })];
     let has_no_leader = |partition: &PartitionImage| partition.leader.is_none();
-    partition_changes(
-        image,
-        defaults,
+    records.extend(partition_changes(
+        context,
         Transition::Arrives(id),
         has_no_leader,
-        &mut records,
-    );
+    ));
     Ok(records)
 }
 
 /// The records that begin a broker's controlled shutdown: it is marked as shutting down, so that it
 /// joins no ISR, and then gives up its leaderships and leaves its ISRs.
 pub fn begin_controlled_shutdown(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     id: BrokerId,
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
-    let broker = registered(image, id)?;
+    let broker = registered(context.image, id)?;
     let mut records = Vec::new();
     if !broker.in_controlled_shutdown {
         records.push(registration_change(broker, |change| {
             change.in_controlled_shutdown = BEGIN_SHUTDOWN
         }));
     }
-    records.extend(departures(image, defaults, id));
+    records.extend(departures(context, id));
     Ok(records)
 }
 
 /// The records that remove a broker from the cluster: it leaves its ISRs and leaderships, and its
 /// registration is deleted.
 pub fn unregister_broker(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     id: BrokerId,
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
-    let broker = registered(image, id)?;
-    let mut records = departures(image, defaults, id);
+    let broker = registered(context.image, id)?;
+    let mut records = departures(context, id);
     records.push(
         UnregisterBrokerRecord {
             broker_id: id.0,
@@ -152,28 +114,20 @@ pub fn unregister_broker(
 /// leave the ISR and stop leading, and then the directories are dropped from its registration.
 /// Empty if they were already offline.
 pub fn take_directories_offline(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     id: BrokerId,
     offline: &[Uuid],
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
-    let broker = registered(image, id)?;
+    let broker = registered(context.image, id)?;
     let is_offline = |directory: &Uuid| offline.contains(directory);
     if !broker.log_dirs.iter().any(is_offline) {
         return Ok(Vec::new());
     }
-    let mut records = Vec::new();
     let in_offline_directory = |partition: &PartitionImage| {
         let directory = partition.directory_of(id);
         is_offline(&directory) && broker.log_dirs.contains(&directory)
     };
-    partition_changes(
-        image,
-        defaults,
-        Transition::Departs(id),
-        in_offline_directory,
-        &mut records,
-    );
+    let mut records = partition_changes(context, Transition::Departs(id), in_offline_directory);
     let online = broker
         .log_dirs
         .iter()
@@ -182,11 +136,6 @@ pub fn take_directories_offline(
         change.log_dirs = online.copied().collect()
     }));
     Ok(records)
-}
-
-/// A filter for the partitions that have broker `id` in their ISR.
-pub(super) fn in_isr(id: BrokerId) -> impl Fn(&PartitionImage) -> bool {
-    move |partition| partition.isr.contains(&id)
 }
 
 /// A record that changes the registration of `broker`, with the fields that `set` fills in.

@@ -20,6 +20,7 @@ use super::broker_changes::{
     begin_controlled_shutdown, fence_broker, take_directories_offline, unfence_broker,
 };
 use super::brokers::{check_broker_epoch, registered};
+use super::election_context::ElectionContext;
 use super::error::ClusterError;
 use super::image::{BrokerRegistration, ClusterImage};
 use super::liveness::BrokerLiveness;
@@ -91,17 +92,16 @@ pub fn broker_heartbeat(
     let broker = registered(image, id)?;
     let is_caught_up = heartbeat.current_metadata_offset >= epoch.0;
     let state = next_state(image, liveness, broker, heartbeat, is_caught_up);
+    let context = ElectionContext::new(image, defaults, liveness);
     let mut records = match (current_state(broker), state) {
         (current, next) if current == next => Vec::new(),
         // Fenced already: nothing changes.
         (BrokerControlState::Fenced, BrokerControlState::ShutdownNow) => Vec::new(),
         (_, BrokerControlState::Fenced | BrokerControlState::ShutdownNow) => {
-            fence_broker(image, defaults, id)?
+            fence_broker(context, id)?
         }
-        (_, BrokerControlState::Unfenced) => unfence_broker(image, defaults, id, epoch)?,
-        (_, BrokerControlState::ControlledShutdown) => {
-            begin_controlled_shutdown(image, defaults, id)?
-        }
+        (_, BrokerControlState::Unfenced) => unfence_broker(context, id, epoch)?,
+        (_, BrokerControlState::ControlledShutdown) => begin_controlled_shutdown(context, id)?,
     };
     if !heartbeat.offline_log_dirs.is_empty() {
         let offline = &heartbeat.offline_log_dirs;
@@ -110,7 +110,8 @@ pub fn broker_heartbeat(
         let (changed, _) = image
             .apply(&records, last_offset, image.epoch())
             .map_err(|error| ClusterError::UnknownServerError(error.to_string()))?;
-        records.extend(take_directories_offline(&changed, defaults, id, offline)?);
+        let context = ElectionContext::new(&changed, defaults, liveness);
+        records.extend(take_directories_offline(context, id, offline)?);
     }
     let controlled_shutdown_offset = (state == BrokerControlState::ControlledShutdown)
         .then(|| image.offset() + records.len() as i64);

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | the metadata | [`records`], [`image`], [`apply`], [`delta`] |
 //! | a broker's life | [`registration`], [`heartbeat`], [`liveness`], [`broker_changes`] |
-//! | ISRs and elections | `partition_change`, [`alter_partition`], [`elect_leaders`], [`unclean_recovery`] |
+//! | ISRs and elections | [`ElectionContext`], `partition_change`, [`alter_partition`], [`elect_leaders`], [`election_passes`], [`unclean_recovery`] |
 //! | topics | [`create_topics`], [`create_partitions`], [`delete_topics`], [`reassign`], [`configs`] |
 //! | clients | [`acls`], [`quotas`], [`scram`], [`delegation_tokens`] |
 //!
@@ -59,6 +59,8 @@ pub mod deletions;
 pub mod delta;
 pub mod directories;
 pub mod elect_leaders;
+mod election_context;
+pub mod election_passes;
 pub mod error;
 pub mod features;
 #[doc(hidden)]
@@ -94,8 +96,6 @@ pub mod scram;
 #[doc(hidden)]
 pub mod shrink_isr;
 mod spread;
-#[doc(hidden)]
-pub mod stalled_leaders;
 mod to_records;
 pub mod topic_name;
 pub mod topic_rules;
@@ -106,12 +106,12 @@ mod tests;
 
 pub use apply::ApplyError;
 pub use delta::ClusterDelta;
+pub use election_context::ElectionContext;
 pub use error::ClusterError;
 pub use image::{
     BrokerRegistration, ClusterImage, ConfigMap, ConfigResource, PartitionImage, ResourceType,
     TopicImage,
 };
-pub use partition_change::Election;
 pub use records::MetadataRecord;
 pub use spread::spread_topics;
 pub use topic_rules::{ReplicationDefaults, TopicRules};

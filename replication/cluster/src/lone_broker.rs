@@ -5,8 +5,9 @@
 
 use highwater_types::BrokerEpoch;
 
+use super::election_context::ElectionContext;
 use super::error::ClusterError;
-use super::image::ClusterImage;
+use super::image::{ClusterImage, PartitionImage};
 use super::partition_change::PartitionChangeBuilder;
 use super::records::{
     BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord, UNFENCE,
@@ -49,25 +50,22 @@ pub fn register_lone_broker(
     let (image, _) = image
         .apply(&records, last_offset, image.epoch())
         .map_err(|error| ClusterError::UnknownServerError(error.to_string()))?;
-    for topic in image.topics() {
-        let rules = TopicRules::of(&image, topic, defaults);
-        for (index, partition) in topic.partitions.iter().enumerate() {
-            let index = index as i32;
-            let change = match partition.leader {
-                None => PartitionChangeBuilder::new(&image, &rules, index, partition)
-                    .election_of_topic()
-                    .build(),
-                Some(leader) => {
-                    (leader == id && !last_stop_was_clean).then(|| PartitionChangeRecord {
-                        partition_id: index,
-                        topic_id: topic.id.0,
-                        leader: id.0,
-                        ..PartitionChangeRecord::default()
-                    })
-                }
-            };
-            records.extend(change.map(MetadataRecord::from));
-        }
-    }
+    let context = ElectionContext::without_reports(&image, defaults);
+    let is_affected = |partition: &PartitionImage| match partition.leader {
+        None => true,
+        Some(leader) => leader == id && !last_stop_was_clean,
+    };
+    let change = |rules: &TopicRules, index, partition: &PartitionImage| match partition.leader {
+        None => PartitionChangeBuilder::new(context, rules, index, partition)
+            .election_of_topic()
+            .build(),
+        Some(_) => Some(PartitionChangeRecord {
+            partition_id: index,
+            topic_id: rules.topic_id.0,
+            leader: id.0,
+            ..PartitionChangeRecord::default()
+        }),
+    };
+    records.extend(context.changes(is_affected, change));
     Ok((records, epoch))
 }

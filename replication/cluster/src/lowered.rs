@@ -27,6 +27,7 @@ use highwater_types::{BrokerId, TopicId};
 use super::configs::config_record;
 use super::cordon::is_cordoned;
 use super::create_topics::CreatedTopic;
+use super::election_context::ElectionContext;
 use super::image::{BrokerRegistration, ClusterImage, ConfigResource, PartitionImage, TopicImage};
 use super::load::Loads;
 use super::partition_change::PartitionChangeBuilder;
@@ -182,18 +183,24 @@ pub fn next_step(
         if note.given >= note.wanted.replicas {
             raise_min_isr(topic, &rules, note.wanted.min_isr)
         } else {
-            add_replicas(image, topic, &rules, note)
+            add_replicas(
+                ElectionContext::without_reports(image, defaults),
+                topic,
+                &rules,
+                note,
+            )
         }
     })
 }
 
 /// Gives the partitions as many of the wanted replicas as the running brokers allow.
 fn add_replicas(
-    image: &ClusterImage,
+    context: ElectionContext<'_>,
     topic: &TopicImage,
     rules: &TopicRules,
     note: Note,
 ) -> Option<Step> {
+    let image = context.image;
     let short = (0..).zip(&topic.partitions).filter(|(_, partition)| {
         (note.given..note.wanted.replicas).contains(&partition.staying_replicas().count())
     });
@@ -223,7 +230,7 @@ fn add_replicas(
             replicas.push(broker);
             adding.push(broker);
         }
-        let change = PartitionChangeBuilder::new(image, rules, index, partition)
+        let change = PartitionChangeBuilder::new(context, rules, index, partition)
             .target_replicas(replicas)
             .target_adding(adding);
         records.extend(change.build().map(MetadataRecord::from));

@@ -7,11 +7,12 @@
 use highwater_types::BrokerId;
 
 use super::alter_partition::outdate_proposals;
+use super::election_context::ElectionContext;
 use super::error::ClusterError;
 use super::image::{ClusterImage, PartitionImage, TopicImage};
 use super::partition_change::PartitionChangeBuilder;
 use super::records::MetadataRecord;
-use super::topic_rules::{OBSERVER_REPLICAS, ReplicationDefaults, TopicRules};
+use super::topic_rules::{OBSERVER_REPLICAS, ReplicationDefaults};
 
 /// Refuses observers that are not registered or named twice.
 pub(super) fn check_observers(
@@ -53,7 +54,9 @@ pub(super) fn become_observers(
     observers: Vec<BrokerId>,
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
     check_observers(image, &observers)?;
-    let mut rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
+    let defaults = ReplicationDefaults::default();
+    let context = ElectionContext::without_reports(image, &defaults);
+    let mut rules = context.rules(topic);
     let mut former = std::mem::replace(&mut rules.observers, observers);
     former.retain(|id| !rules.is_observer(*id));
     let mut records = Vec::new();
@@ -78,7 +81,7 @@ pub(super) fn become_observers(
                 topic.name
             ));
         }
-        let change = PartitionChangeBuilder::new(image, &rules, index as i32, partition);
+        let change = PartitionChangeBuilder::new(context, &rules, index as i32, partition);
         records.extend(change.target_isr(stay).build().map(MetadataRecord::from));
     }
     Ok(records)

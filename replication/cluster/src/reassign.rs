@@ -24,6 +24,7 @@ use std::collections::BTreeSet;
 
 use highwater_types::{BrokerId, TopicId};
 
+use super::election_context::ElectionContext;
 use super::error::{ClusterError, EntryResult, check_record_count};
 use super::image::{ClusterImage, PartitionImage};
 use super::observers::check_first_replica;
@@ -45,8 +46,7 @@ pub struct Reassignment {
 /// entry, in order. An error refuses the whole request. Unless `allow_replication_factor_change`,
 /// the number of replicas must stay the same (KIP-860).
 pub fn alter_partition_reassignments(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     reassignments: &[Reassignment],
     allow_replication_factor_change: bool,
 ) -> Result<(Vec<MetadataRecord>, Vec<EntryResult>), ClusterError> {
@@ -62,12 +62,7 @@ pub fn alter_partition_reassignments(
                     reassignment.topic, reassignment.partition
                 )));
             }
-            let record = reassign(
-                image,
-                defaults,
-                reassignment,
-                allow_replication_factor_change,
-            )?;
+            let record = reassign(context, reassignment, allow_replication_factor_change)?;
             records.extend(record);
             Ok(())
         })
@@ -79,11 +74,11 @@ pub fn alter_partition_reassignments(
 /// Validates one entry, and returns the record that starts, changes or cancels its reassignment;
 /// `None` if nothing changes.
 fn reassign(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     reassignment: &Reassignment,
     allow_replication_factor_change: bool,
 ) -> Result<Option<MetadataRecord>, ClusterError> {
+    let image = context.image;
     let (name, id) = (&reassignment.topic, reassignment.partition);
     let unknown = ClusterError::UnknownTopicOrPartition;
     let Some(topic) = image.topic(name) else {
@@ -92,8 +87,8 @@ fn reassign(
     let Some(partition) = topic.partition(id) else {
         return Err(unknown(format!("Unable to find partition {name}:{id}.")));
     };
-    let rules = TopicRules::of(image, topic, defaults);
-    let builder = PartitionChangeBuilder::new(image, &rules, id, partition);
+    let rules = context.rules(topic);
+    let builder = PartitionChangeBuilder::new(context, &rules, id, partition);
     let builder = match &reassignment.replicas {
         None => cancel(builder, &rules, partition)?,
         Some(target) => {
@@ -184,18 +179,13 @@ pub fn complete_after_config_changes(
     let (image, _) = image
         .apply(config_changes, image.offset(), image.epoch())
         .map_err(|error| ClusterError::UnknownServerError(error.to_string()))?;
-    let mut records = Vec::new();
-    for topic in image.topics() {
-        for (id, partition) in (0..).zip(&topic.partitions) {
-            // Without a leader, a replica that is being removed may be the only one that returns.
-            if partition.is_reassigning() && partition.leader.is_some() {
-                let rules = TopicRules::of(&image, topic, defaults);
-                let change = PartitionChangeBuilder::new(&image, &rules, id, partition);
-                records.extend(change.build().map(MetadataRecord::from));
-            }
-        }
-    }
-    Ok(records)
+    let context = ElectionContext::without_reports(&image, defaults);
+    let changes = context.changes(
+        // Without a leader, a replica that is being removed may be the only one that returns.
+        |partition| partition.is_reassigning() && partition.leader.is_some(),
+        |rules, id, partition| PartitionChangeBuilder::new(context, rules, id, partition).build(),
+    );
+    Ok(changes.collect())
 }
 
 /// Refuses a `target` with another number of replicas than the partition has, not counting those

@@ -22,10 +22,12 @@ use std::collections::BTreeMap;
 use highwater_types::{BrokerEpoch, BrokerId};
 use uuid::Uuid;
 
-use super::broker_changes::{Transition, in_isr, partition_changes};
+use super::broker_changes::{departures, partition_changes};
+use super::election_context::ElectionContext;
 use super::error::ClusterError;
 use super::image::{BrokerRegistration, ClusterImage, METADATA_VERSION_FEATURE, PartitionImage};
 use super::liveness::BrokerLiveness;
+use super::partition_change::Transition;
 use super::records::{
     Endpoint, FeatureRange, MetadataRecord, RegisterBrokerRecord, RegisterControllerRecord,
     UnregisterControllerRecord,
@@ -115,7 +117,8 @@ pub fn register_broker(
             request.previous_broker_epoch == Some(existing.epoch)
                 && directories.all(|directory| request.log_dirs.contains(directory))
         });
-        end_of_previous_run(image, defaults, id, is_clean, &mut records);
+        let context = ElectionContext::new(image, defaults, liveness);
+        records = end_of_previous_run(context, id, is_clean);
     }
     let new_epoch = BrokerEpoch(image.offset() + 1 + records.len() as i64);
     let epoch = same_run.map_or(new_epoch, |broker| broker.epoch);
@@ -183,31 +186,22 @@ pub(super) fn registration_record(
     }
 }
 
-/// Adds the partition changes for the end of a broker's previous run, which the controller may not
+/// The partition changes for the end of a broker's previous run, which the controller may not
 /// have noticed yet: the broker leaves its ISRs, and unless `is_clean` the eligible leader replicas
 /// too.
 fn end_of_previous_run(
-    image: &ClusterImage,
-    defaults: &ReplicationDefaults,
+    context: ElectionContext<'_>,
     id: BrokerId,
     is_clean: bool,
-    records: &mut Vec<MetadataRecord>,
-) {
-    if is_clean || !image.is_elr_enabled() {
-        partition_changes(
-            image,
-            defaults,
-            Transition::Departs(id),
-            in_isr(id),
-            records,
-        );
-        return;
+) -> Vec<MetadataRecord> {
+    if is_clean || !context.image.is_elr_enabled() {
+        return departures(context, id);
     }
     let has_replica_that_counts = |partition: &PartitionImage| {
         partition.isr.contains(&id) || partition.eligible_leader_replicas.contains(&id)
     };
     let unclean = Transition::UncleanShutdown(id);
-    partition_changes(image, defaults, unclean, has_replica_that_counts, records);
+    partition_changes(context, unclean, has_replica_that_counts)
 }
 
 /// Refuses a broker with another cluster id.

@@ -28,12 +28,13 @@ use highwater_types::{BrokerEpoch, BrokerId, TopicId, TopicPartition};
 
 use super::brokers::check_broker_epoch;
 use super::deletions::{Deletion, deletion_record};
+use super::election_context::ElectionContext;
 use super::image::{ClusterImage, PartitionImage};
 use super::intact::Intact;
 use super::liveness::BrokerLiveness;
 use super::log_ends::{LogEnd, LogEndReport};
 use super::most_complete::most_complete;
-use super::partition_change::{Election, PartitionChangeBuilder};
+use super::partition_change::{Election, LastResort, PartitionChangeBuilder};
 use super::records::MetadataRecord;
 use super::recovery_wait::{Presence, Wait};
 use super::topic_rules::{ReplicationDefaults, TopicRules};
@@ -165,6 +166,7 @@ impl UncleanRecovery {
             liveness,
             now_ms,
         };
+        let context = ElectionContext::new(image, defaults, liveness);
         let mut pass = RecoveryPass::default();
         for (&key, recovery) in &mut self.partitions {
             let Some((topic, partition)) = image.topic_by_id(key.0).zip(leaderless(image, key))
@@ -175,9 +177,9 @@ impl UncleanRecovery {
                 pass.due_ms = Some(now_ms);
                 break;
             }
-            let rules = TopicRules::of(image, topic, defaults);
+            let rules = context.rules(topic);
             let change =
-                PartitionChangeBuilder::new(image, &rules, key.1, partition).election_of_topic();
+                PartitionChangeBuilder::new(context, &rules, key.1, partition).election_of_topic();
             let Some(choice) = recovery.automatic_choice(presence, &rules, partition, &change)
             else {
                 recovery.wait = None;
@@ -204,7 +206,7 @@ impl UncleanRecovery {
                 }
                 pass.timed_out += 1;
             }
-            let record = change.unclean_leader(Some(choice.leader)).build();
+            let record = change.build_with(LastResort::Chosen(choice.leader));
             if let Some(election) = record.map(MetadataRecord::from) {
                 pass.records
                     .extend(choice.deletion_before(image, &election));
@@ -222,10 +224,11 @@ impl UncleanRecovery {
         defaults: &ReplicationDefaults,
         partitions: Option<&[(String, Vec<i32>)]>,
     ) -> bool {
+        let context = ElectionContext::without_reports(image, defaults);
         let has_reports = |rules: &TopicRules, index: i32| {
             let key = (rules.topic_id, index);
             leaderless(image, key).is_none_or(|partition| {
-                let change = PartitionChangeBuilder::new(image, rules, index, partition);
+                let change = PartitionChangeBuilder::new(context, rules, index, partition);
                 let recovery = self.partitions.get(&key);
                 let contenders = acceptable_contenders(&change.election(Election::Unclean));
                 let report = |id| recovery?.report(image, partition, id);
@@ -234,12 +237,12 @@ impl UncleanRecovery {
         };
         match partitions {
             None => image.topics().all(|topic| {
-                let rules = TopicRules::of(image, topic, defaults);
+                let rules = context.rules(topic);
                 (0..topic.partitions.len() as i32).all(|index| has_reports(&rules, index))
             }),
             Some(topics) => topics.iter().all(|(name, indexes)| {
                 image.topic(name).is_none_or(|topic| {
-                    let rules = TopicRules::of(image, topic, defaults);
+                    let rules = context.rules(topic);
                     indexes.iter().all(|index| has_reports(&rules, *index))
                 })
             }),
@@ -250,13 +253,14 @@ impl UncleanRecovery {
     /// most complete reported log, or without reports the one that Kafka would take.
     pub(super) fn best_live_replica(
         &self,
-        image: &ClusterImage,
+        context: ElectionContext<'_>,
         rules: &TopicRules,
         index: i32,
         partition: &PartitionImage,
     ) -> Option<Choice> {
-        let change =
-            PartitionChangeBuilder::new(image, rules, index, partition).election(Election::Unclean);
+        let image = context.image;
+        let change = PartitionChangeBuilder::new(context, rules, index, partition)
+            .election(Election::Unclean);
         let recovery = self.partitions.get(&(rules.topic_id, index));
         let contenders = acceptable_contenders(&change);
         let choice =

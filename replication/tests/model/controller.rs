@@ -9,9 +9,8 @@ use highwater_replication::cluster::broker_changes::fence_broker;
 use highwater_replication::cluster::configs::{
     ConfigOperation, ConfigRules, incremental_alter_configs,
 };
-use highwater_replication::cluster::elect_leaders::{
-    ElectionType, elect_leaders, elect_unclean_leaders,
-};
+use highwater_replication::cluster::elect_leaders::{ElectionType, elect_leaders};
+use highwater_replication::cluster::election_passes::Pass;
 use highwater_replication::cluster::heartbeat::{BrokerHeartbeat, broker_heartbeat};
 use highwater_replication::cluster::liveness::{BrokerLiveness, LivenessConfig};
 use highwater_replication::cluster::reassign::{Reassignment, alter_partition_reassignments};
@@ -19,8 +18,8 @@ use highwater_replication::cluster::records::NoOpRecord;
 use highwater_replication::cluster::registration::{BrokerRegistrationRequest, register_broker};
 use highwater_replication::cluster::unclean_recovery::UncleanRecovery;
 use highwater_replication::cluster::{
-    ClusterError, ClusterImage, ConfigMap, ConfigResource, MetadataRecord, ReplicationDefaults,
-    ResourceType,
+    ClusterError, ClusterImage, ConfigMap, ConfigResource, ElectionContext, MetadataRecord,
+    ReplicationDefaults, ResourceType,
 };
 use highwater_replication::state::alter_partition::AlteredPartition;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
@@ -218,16 +217,27 @@ impl Controller {
                 Some(id) => {
                     desk.notes
                         .add(|| format!("C{}: broker {id} was silent for too long", self.id));
-                    fence_broker(&image, &defaults, id).map_err(text)?
+                    fence_broker(
+                        ElectionContext::new(&image, &defaults, &active.liveness),
+                        id,
+                    )
+                    .map_err(text)?
                 }
             },
             Wish::Fence(id) => {
                 if let Some(broker) = image.broker(*id) {
                     active.liveness.on_session_end(*id, broker.epoch);
                 }
-                fence_broker(&image, &defaults, *id).map_err(text)?
+                fence_broker(
+                    ElectionContext::new(&image, &defaults, &active.liveness),
+                    *id,
+                )
+                .map_err(text)?
             }
-            Wish::UncleanCheck => elect_unclean_leaders(&image, &defaults, 10).0,
+            Wish::UncleanCheck => {
+                let context = ElectionContext::new(&image, &defaults, &active.liveness);
+                Pass::Unclean.run(context, 10).0
+            }
             Wish::Recover => {
                 let (recovery, liveness) = (&mut active.recovery, &active.liveness);
                 let pass = recovery.elect(
@@ -246,8 +256,9 @@ impl Controller {
                     ElectionKind::Unclean => ElectionType::Unclean,
                 };
                 let asked = [(TOPIC.to_owned(), vec![0])];
+                let context = ElectionContext::new(&image, &defaults, &active.liveness);
                 let (records, results) =
-                    elect_leaders(&image, &defaults, kind, Some(&asked)).map_err(text)?;
+                    elect_leaders(context, &active.recovery, kind, Some(&asked)).map_err(text)?;
                 let mut results = results.into_iter().flat_map(|(_, results)| results);
                 results.try_for_each(|(_, result)| result).map_err(text)?;
                 records
@@ -258,7 +269,11 @@ impl Controller {
                     partition: 0,
                     replicas: replicas.clone(),
                 }];
-                let judged = alter_partition_reassignments(&image, &defaults, &asked, true);
+                let judged = alter_partition_reassignments(
+                    ElectionContext::new(&image, &defaults, &active.liveness),
+                    &asked,
+                    true,
+                );
                 let (records, results) = judged.map_err(text)?;
                 results
                     .into_iter()
@@ -417,7 +432,12 @@ impl Controller {
             asked.partition_epoch = partition(&image).partition_epoch;
         }
         let defaults = ReplicationDefaults::default();
-        let judged = alter_partition(&image, &defaults, sender, broker_epoch, &[asked]);
+        let judged = alter_partition(
+            ElectionContext::without_reports(&image, &defaults),
+            sender,
+            broker_epoch,
+            &[asked],
+        );
         let (records, result) = match judged {
             Ok((records, results)) => (records, results.into_iter().next()),
             Err(error) => {

@@ -2,28 +2,25 @@
 
 use highwater_types::BrokerId;
 
-use super::{PartitionChangeBuilder, is_cancelled};
+use super::{LastResort, PartitionChangeBuilder, is_cancelled};
 
 impl PartitionChangeBuilder<'_> {
     /// Completes a reassignment, by dropping the replicas that it removes, once those that stay
     /// [can take over](Self::can_take_over). A cancelled one completes once they
     /// [have enough copies](Self::have_enough_copies).
-    pub(super) fn complete_reassignment(&mut self) {
-        if self.target_removing.is_empty() && self.target_adding.is_empty() {
+    pub(super) fn complete_reassignment(&mut self, last_resort: LastResort) {
+        if self.next.removing_replicas.is_empty() && self.next.adding_replicas.is_empty() {
             return;
         }
-        let stays = |id: &&BrokerId| !self.target_removing.contains(id);
+        let stays = |id: &&BrokerId| !self.next.removing_replicas.contains(id);
         // A replica that is about to be elected uncleanly stays until the others have copied it.
-        if self
-            .begins_anew
-            .or(self.unclean_leader)
-            .is_some_and(|leader| !stays(&&leader))
-        {
+        if last_resort.broker().is_some_and(|leader| !stays(&&leader)) {
             return;
         }
-        let isr: Vec<BrokerId> = self.target_isr.iter().filter(stays).copied().collect();
-        let replicas: Vec<BrokerId> = self.target_replicas.iter().filter(stays).copied().collect();
-        let is_complete = if is_cancelled(&self.target_adding, &self.target_removing) {
+        let isr: Vec<BrokerId> = self.next.isr.iter().filter(stays).copied().collect();
+        let replicas: Vec<BrokerId> = self.next.replicas.iter().filter(stays).copied().collect();
+        let is_complete = if is_cancelled(&self.next.adding_replicas, &self.next.removing_replicas)
+        {
             self.have_enough_copies(&replicas)
         } else {
             self.can_take_over(&replicas, &isr)
@@ -31,10 +28,10 @@ impl PartitionChangeBuilder<'_> {
         if !is_complete {
             return;
         }
-        self.target_isr = isr;
-        self.target_replicas = replicas;
-        self.target_removing.clear();
-        self.target_adding.clear();
+        self.next.isr = isr;
+        self.next.replicas = replicas;
+        self.next.removing_replicas.clear();
+        self.next.adding_replicas.clear();
     }
 
     /// Whether the `staying` replicas, of which `isr` are in sync, no longer need the others.
@@ -43,8 +40,9 @@ impl PartitionChangeBuilder<'_> {
     /// (KAFKA-19975). Unlike in Kafka, `isr` must also reach the minimum, or completing would stop
     /// writes. Observers are never in sync, so they are neither counted nor waited for.
     fn can_take_over(&self, staying: &[BrokerId], isr: &[BrokerId]) -> bool {
-        let (rules, adding) = (self.rules, &self.target_adding);
-        let gets_fewer = rules.potential_isr(adding) < rules.potential_isr(&self.target_removing);
+        let (rules, adding) = (self.rules, &self.next.adding_replicas);
+        let gets_fewer =
+            rules.potential_isr(adding) < rules.potential_isr(&self.next.removing_replicas);
         let is_awaited =
             |id: &&BrokerId| !rules.is_observer(**id) && (gets_fewer || adding.contains(id));
         staying.iter().filter(is_awaited).all(|id| isr.contains(id))
@@ -58,12 +56,12 @@ impl PartitionChangeBuilder<'_> {
     /// be the reason. So it counts only if none of the replicas to be removed is in sync or
     /// eligible.
     fn have_enough_copies(&self, staying: &[BrokerId]) -> bool {
-        let is_in_sync = |id: &BrokerId| self.target_isr.contains(id);
+        let is_in_sync = |id: &BrokerId| self.next.isr.contains(id);
         let is_eligible = |id: &BrokerId| {
-            (self.target_elr.contains(id) || self.partition.isr.contains(id))
-                && self.unclean_shutdown != Some(*id)
+            (self.next.eligible_leader_replicas.contains(id) || self.partition.isr.contains(id))
+                && !self.has_crashed(*id)
         };
-        let mut going = self.target_removing.iter();
+        let mut going = self.next.removing_replicas.iter();
         let counts_eligible =
             self.rules.is_elr_enabled && !going.any(|id| is_in_sync(id) || is_eligible(id));
         let copies = staying.iter().filter(|id| {

@@ -33,7 +33,7 @@ fn send(
     let id = BrokerId(sender);
     let epoch = image.broker(id).expect("registered").epoch;
     let (records, results) =
-        alter_partition(image, &RULES, id, epoch, proposals).expect("judged one by one");
+        alter_partition(context(image), id, epoch, proposals).expect("judged one by one");
     (apply(image, &records), results)
 }
 
@@ -81,7 +81,7 @@ fn a_leader_shrinks_and_expands_its_isr() {
 fn the_sender_must_be_this_run_of_a_registered_broker() {
     let image = cluster();
     let request = [proposal(&image, &[1])];
-    let stale = alter_partition(&image, &RULES, BrokerId(1), BrokerEpoch(0), &request);
+    let stale = alter_partition(context(&image), BrokerId(1), BrokerEpoch(0), &request);
     assert!(
         matches!(stale, Err(ClusterError::StaleBrokerEpoch(_))),
         "{stale:?}"
@@ -189,7 +189,7 @@ fn who_is_not_in_service_or_was_restarted_cannot_enter_the_isr() {
     let fenced = fence(&image, 3);
     ineligible(&fenced, proposal(&fenced, &[1, 2, 3]));
     let stopping =
-        super::super::broker_changes::begin_controlled_shutdown(&image, &RULES, BrokerId(3));
+        super::super::broker_changes::begin_controlled_shutdown(context(&image), BrokerId(3));
     let stopping = apply(&image, &stopping.expect("registered"));
     ineligible(&stopping, proposal(&stopping, &[1, 2, 3]));
     let mut old = proposal(&image, &[1, 2, 3]);
@@ -200,7 +200,7 @@ fn who_is_not_in_service_or_was_restarted_cannot_enter_the_isr() {
     old.new_isr[2].1 = None;
     let (_, results) = send(&restarted, 1, &[old]);
     assert!(results[0].is_ok());
-    let gone = super::super::broker_changes::unregister_broker(&image, &RULES, BrokerId(3));
+    let gone = super::super::broker_changes::unregister_broker(context(&image), BrokerId(3));
     let gone = apply(&image, &gone.expect("registered"));
     ineligible(&gone, proposal(&gone, &[1, 2, 3]));
 }
@@ -254,7 +254,7 @@ fn the_change_that_ends_a_reassignment_takes_the_leadership_along() {
         replicas: Some(vec![4, 5, 6]),
     };
     let (records, results) =
-        alter_partition_reassignments(&image, &RULES, &[reassignment], false).expect("judged");
+        alter_partition_reassignments(context(&image), &[reassignment], false).expect("judged");
     assert_eq!(results, [Ok(())]);
     let image = apply(&image, &records);
     assert_eq!(partition(&image).replicas, broker_ids(&[4, 5, 6, 1, 2, 3]));

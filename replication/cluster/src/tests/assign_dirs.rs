@@ -19,7 +19,7 @@ pub(super) fn assign(image: &ClusterImage, broker: i32, places: &[(Uuid, i32)]) 
         .map(|(directory, partition)| assignment(image, *directory, *partition))
         .collect();
     let (records, results) =
-        assign_replicas_to_dirs(image, &RULES, id, epoch, &request).expect("judged");
+        assign_replicas_to_dirs(context(image), id, epoch, &request).expect("judged");
     assert!(results.iter().all(Result::is_ok), "{results:?}");
     apply(image, &records)
 }
@@ -53,7 +53,7 @@ fn only_a_replica_of_the_broker_has_a_place_on_it() {
         },
     ];
     let (records, results) =
-        assign_replicas_to_dirs(&image, &RULES, id, epoch, &request).expect("judged");
+        assign_replicas_to_dirs(context(&image), id, epoch, &request).expect("judged");
     assert_eq!(records, []);
     assert!(
         matches!(results[0], Err(ClusterError::NotLeaderOrFollower(_))),

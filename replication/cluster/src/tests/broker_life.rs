@@ -33,7 +33,7 @@ fn three(configs: &[(&str, &str)]) -> ClusterImage {
 fn a_fenced_leader_leaves_its_isrs_before_it_is_fenced_and_the_next_replica_leads() {
     // 34, 66: replica order, not the order of ids.
     let image = three(&[]);
-    let records = fence_broker(&image, &RULES, BrokerId(2)).expect("registered");
+    let records = fence_broker(context(&image), BrokerId(2)).expect("registered");
     let moved = PartitionChangeRecord {
         isr: Some(vec![3, 1]),
         leader: 3,
@@ -79,7 +79,7 @@ fn an_unclean_election_takes_the_first_live_replica_when_the_topic_allows_it() {
     let image = without_elr(&three(&[("unclean.leader.election.enable", "true")]));
     let image = fence(&fence(&image, 3), 1);
     let image = unfence(&unfence(&image, 1), 3);
-    let records = fence_broker(&image, &RULES, BrokerId(2)).expect("registered");
+    let records = fence_broker(context(&image), BrokerId(2)).expect("registered");
     let after = apply(&image, &records);
     let expected = (vec![3], vec![], vec![], 3, 1, 3);
     assert_eq!(state(&after), expected);
@@ -88,14 +88,22 @@ fn an_unclean_election_takes_the_first_live_replica_when_the_topic_allows_it() {
     // By the controller's own default too; not if the topic says no.
     let plain = without_elr(&three(&[]));
     let plain = unfence(&fence(&fence(&plain, 3), 1), 3);
-    let records = fence_broker(&plain, &UNCLEAN, BrokerId(2)).expect("registered");
+    let records = fence_broker(
+        ElectionContext::without_reports(&plain, &UNCLEAN),
+        BrokerId(2),
+    )
+    .expect("registered");
     assert_eq!(
         partition(&apply(&plain, &records)).leader,
         Some(BrokerId(3))
     );
     let never = without_elr(&three(&[("unclean.leader.election.enable", "false")]));
     let never = unfence(&fence(&fence(&never, 3), 1), 3);
-    let records = fence_broker(&never, &UNCLEAN, BrokerId(2)).expect("registered");
+    let records = fence_broker(
+        ElectionContext::without_reports(&never, &UNCLEAN),
+        BrokerId(2),
+    )
+    .expect("registered");
     assert_eq!(partition(&apply(&never, &records)).leader, None);
 }
 
@@ -211,7 +219,7 @@ fn min_isr_counts_no_more_than_there_are_replicas() {
 fn controlled_shutdown_is_told_first_then_leaderships_move() {
     // 37.
     let image = with_replicas(&cluster_of(&[1, 2, 3]), "t", &[&[1, 2, 3], &[2, 1, 3]], &[]);
-    let records = begin_controlled_shutdown(&image, &RULES, BrokerId(1)).expect("registered");
+    let records = begin_controlled_shutdown(context(&image), BrokerId(1)).expect("registered");
     let MetadataRecord::BrokerRegistrationChange(first) = &records[0] else {
         panic!("the registration changes first: {records:?}");
     };
@@ -224,7 +232,7 @@ fn controlled_shutdown_is_told_first_then_leaderships_move() {
     assert_invariants(&image);
     // Asked for again, nothing changes any more.
     assert_eq!(
-        begin_controlled_shutdown(&image, &RULES, BrokerId(1)),
+        begin_controlled_shutdown(context(&image), BrokerId(1)),
         Ok(vec![])
     );
 }
@@ -232,11 +240,11 @@ fn controlled_shutdown_is_told_first_then_leaderships_move() {
 #[test]
 fn an_unregistered_broker_leaves_isr_and_cluster() {
     let image = three(&[("min.insync.replicas", "3")]);
-    let records = unregister_broker(&image, &RULES, BrokerId(2)).expect("registered");
+    let records = unregister_broker(context(&image), BrokerId(2)).expect("registered");
     let image = apply(&image, &records);
     assert_eq!(state(&image), (vec![3, 1], vec![2], vec![], 3, 1, 1));
     assert!(image.broker(BrokerId(2)).is_none());
-    let again = unregister_broker(&image, &RULES, BrokerId(2));
+    let again = unregister_broker(context(&image), BrokerId(2));
     assert!(
         matches!(again, Err(ClusterError::BrokerIdNotRegistered(_))),
         "{again:?}"
@@ -258,7 +266,7 @@ fn replicas_in_a_lost_directory_leave_isr_and_leadership_and_others_stay() {
     let image = with_replicas(&image, "t", &[&[1, 2], &[1, 2], &[1, 2]], &[]);
     let image = super::assign_dirs::assign(&image, 1, &[(dirs[0], 0), (dirs[1], 1)]);
     let records =
-        take_directories_offline(&image, &RULES, BrokerId(1), &dirs[..1]).expect("registered");
+        take_directories_offline(context(&image), BrokerId(1), &dirs[..1]).expect("registered");
     assert_eq!(
         records.len(),
         2,
@@ -276,7 +284,7 @@ fn replicas_in_a_lost_directory_leave_isr_and_leadership_and_others_stay() {
         (&dirs[1..], false)
     );
     // Reported again with every heartbeat.
-    let again = take_directories_offline(&after, &RULES, BrokerId(1), &dirs[..1]);
+    let again = take_directories_offline(context(&after), BrokerId(1), &dirs[..1]);
     assert_eq!(again, Ok(vec![]));
     // A replica in it is not elected.
     let after = fence(&after, 2);
@@ -292,12 +300,12 @@ fn a_broker_of_an_earlier_run_is_not_unfenced() {
     let image = cluster_of(&[1]);
     let epoch = image.broker(BrokerId(1)).expect("registered").epoch;
     let stale = highwater_types::BrokerEpoch(epoch.0 - 1);
-    let unknown = unfence_broker(&image, &RULES, BrokerId(9), stale);
+    let unknown = unfence_broker(context(&image), BrokerId(9), stale);
     assert!(
         matches!(unknown, Err(ClusterError::StaleBrokerEpoch(_))),
         "{unknown:?}"
     );
-    let refused = unfence_broker(&image, &RULES, BrokerId(1), stale);
+    let refused = unfence_broker(context(&image), BrokerId(1), stale);
     assert!(
         matches!(refused, Err(ClusterError::StaleBrokerEpoch(_))),
         "{refused:?}"

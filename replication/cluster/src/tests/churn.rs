@@ -8,9 +8,7 @@ use proptest::prelude::*;
 use super::super::alter_partition::{IsrProposal, alter_partition};
 use super::super::broker_changes::{begin_controlled_shutdown, fence_broker, unregister_broker};
 use super::super::configs::{ConfigOperation, incremental_alter_configs};
-use super::super::elect_leaders::{
-    ElectionType, balance_leaders, elect_leaders, elect_unclean_leaders,
-};
+use super::super::elect_leaders::{ElectionType, elect_leaders};
 use super::super::reassign::{Reassignment, alter_partition_reassignments};
 use super::super::topic_rules::OBSERVER_REPLICAS;
 use super::*;
@@ -75,15 +73,14 @@ fn ids_of(bits: u8) -> Vec<i32> {
 /// What the controller makes of an event; nothing when it refuses.
 fn records(image: &ClusterImage, event: &Event) -> Vec<MetadataRecord> {
     match event {
-        Event::Fence(id) => fence_broker(image, &RULES, BrokerId(*id)).unwrap_or_default(),
+        Event::Fence(id) => fence_broker(context(image), BrokerId(*id)).unwrap_or_default(),
         Event::Unfence(id) => {
             let broker = image.broker(BrokerId(*id)).filter(|broker| broker.fenced);
             let Some(broker) = broker else {
                 return Vec::new();
             };
             let unfenced = super::super::broker_changes::unfence_broker(
-                image,
-                &RULES,
+                context(image),
                 broker.id,
                 broker.epoch,
             );
@@ -103,11 +100,11 @@ fn records(image: &ClusterImage, event: &Event) -> Vec<MetadataRecord> {
         }
         Event::BeginShutdown(id) => {
             let is_active = image.is_active(BrokerId(*id));
-            let begun = begin_controlled_shutdown(image, &RULES, BrokerId(*id));
+            let begun = begin_controlled_shutdown(context(image), BrokerId(*id));
             begun.ok().filter(|_| is_active).unwrap_or_default()
         }
         Event::Unregister(id) => {
-            unregister_broker(image, &RULES, BrokerId(*id)).unwrap_or_default()
+            unregister_broker(context(image), BrokerId(*id)).unwrap_or_default()
         }
         Event::Propose(index, bits) => propose(image, *index as i32, &ids_of(*bits)),
         Event::Reassign(index, bits) => {
@@ -116,11 +113,16 @@ fn records(image: &ClusterImage, event: &Event) -> Vec<MetadataRecord> {
         }
         Event::Cancel(index) => reassign(image, *index as i32, None),
         Event::Elect(election_type) => {
-            let elected = elect_leaders(image, &RULES, *election_type, None);
+            let elected = elect_leaders(
+                context(image),
+                &UncleanRecovery::default(),
+                *election_type,
+                None,
+            );
             elected.expect("judged one by one").0
         }
-        Event::Balance => balance_leaders(image, &RULES, 100).0,
-        Event::ElectUnclean => elect_unclean_leaders(image, &RULES, 100).0,
+        Event::Balance => Pass::Preferred.run(context(image), 100).0,
+        Event::ElectUnclean => Pass::Unclean.run(context(image), 100).0,
         Event::Set(key, value) => {
             let operation = match value {
                 Some(value) => ConfigOperation::Set(value.clone()),
@@ -155,7 +157,7 @@ fn propose(image: &ClusterImage, index: i32, isr: &[i32]) -> Vec<MetadataRecord>
         recovering: false,
     };
     let epoch = image.broker(leader).expect("a leader is registered").epoch;
-    let judged = alter_partition(image, &RULES, leader, epoch, &[proposal]);
+    let judged = alter_partition(context(image), leader, epoch, &[proposal]);
     judged.expect("a known sender").0
 }
 
@@ -169,7 +171,7 @@ fn reassign(
         partition,
         replicas,
     };
-    let judged = alter_partition_reassignments(image, &RULES, &[reassignment], true);
+    let judged = alter_partition_reassignments(context(image), &[reassignment], true);
     judged.expect("judged one by one").0
 }
 

@@ -129,7 +129,7 @@ fn replicas_are_reassigned_away_from_a_cordoned_broker_only() {
             partition: 0,
             replicas: Some(replicas.to_vec()),
         };
-        let judged = alter_partition_reassignments(&cluster(), &RULES, &[request], true);
+        let judged = alter_partition_reassignments(context(&cluster()), &[request], true);
         judged.expect("judged one by one").1.remove(0)
     };
     assert_eq!(reassign([1, 3]), Ok(()));

@@ -1,8 +1,6 @@
 //! Elections on demand and by the controller itself: scenarios 69, 76.
 
-use super::super::elect_leaders::{
-    ElectionType, PartitionElection, balance_leaders, elect_leaders, elect_unclean_leaders,
-};
+use super::super::elect_leaders::{ElectionType, PartitionElection, elect_leaders};
 use super::*;
 
 fn elect(
@@ -11,8 +9,13 @@ fn elect(
     partitions: &[i32],
 ) -> (ClusterImage, Vec<PartitionElection>) {
     let asked = [("t".to_owned(), partitions.to_vec())];
-    let (records, mut results) =
-        elect_leaders(image, &RULES, election_type, Some(&asked)).expect("judged one by one");
+    let (records, mut results) = elect_leaders(
+        context(image),
+        &UncleanRecovery::default(),
+        election_type,
+        Some(&asked),
+    )
+    .expect("judged one by one");
     assert_eq!(results.len(), 1);
     (apply(image, &records), results.remove(0).1)
 }
@@ -68,8 +71,13 @@ fn what_does_not_exist_has_an_error_of_its_own() {
     let unknown = |text: &str| Err(ClusterError::UnknownTopicOrPartition(text.to_owned()));
     assert_eq!(results, [(5, unknown("No such partition as t-5"))]);
     let asked = [("nope".to_owned(), vec![0])];
-    let (_, results) =
-        elect_leaders(&image, &RULES, ElectionType::Preferred, Some(&asked)).expect("judged");
+    let (_, results) = elect_leaders(
+        context(&image),
+        &UncleanRecovery::default(),
+        ElectionType::Preferred,
+        Some(&asked),
+    )
+    .expect("judged");
     assert_eq!(results[0].1, [(0, unknown("No such topic as nope"))]);
     assert!(ElectionType::from_id(2).is_err());
 }
@@ -78,8 +86,13 @@ fn what_does_not_exist_has_an_error_of_its_own() {
 fn of_all_partitions_those_are_told_that_needed_an_election() {
     let image = with_replicas(&cluster_of(&[1, 2]), "t", &[&[1, 2], &[2, 1], &[1, 2]], &[]);
     let image = unfence(&fence(&image, 1), 1);
-    let (records, results) =
-        elect_leaders(&image, &RULES, ElectionType::Preferred, None).expect("judged");
+    let (records, results) = elect_leaders(
+        context(&image),
+        &UncleanRecovery::default(),
+        ElectionType::Preferred,
+        None,
+    )
+    .expect("judged");
     assert_eq!(records, []);
     let unavailable = Err(ClusterError::PreferredLeaderNotAvailable);
     assert_eq!(
@@ -97,7 +110,7 @@ fn balancing_stops_at_its_bound_and_says_that_there_is_more() {
     let image = with_replicas(&cluster_of(&[1, 2]), "t", &[&[1, 2][..]; 5], &[]);
     let image = unfence(&fence(&image, 1), 1);
     assert_eq!(
-        balance_leaders(&image, &RULES, 10),
+        Pass::Preferred.run(context(&image), 10),
         (vec![], false),
         "1 is not in sync"
     );
@@ -114,13 +127,13 @@ fn balancing_stops_at_its_bound_and_says_that_there_is_more() {
         })
         .collect();
     let image = apply(&image, &records);
-    let (records, more) = balance_leaders(&image, &RULES, 3);
+    let (records, more) = Pass::Preferred.run(context(&image), 3);
     assert_eq!((records.len(), more), (3, true));
     let image = apply(&image, &records);
-    let (records, more) = balance_leaders(&image, &RULES, 3);
+    let (records, more) = Pass::Preferred.run(context(&image), 3);
     assert_eq!((records.len(), more), (2, false));
     let image = apply(&image, &records);
-    assert_eq!(balance_leaders(&image, &RULES, 3), (vec![], false));
+    assert_eq!(Pass::Preferred.run(context(&image), 3), (vec![], false));
     assert_eq!(partition(&image).leader, Some(BrokerId(1)));
 }
 
@@ -129,7 +142,7 @@ fn topics_that_allow_it_get_an_unclean_leader_by_themselves() {
     // 69: also when the configuration is changed while the partition is offline.
     let image = without_elr(&with_replicas(&cluster_of(&[1, 2]), "t", &[&[1, 2]], &[]));
     let image = unfence(&fence(&fence(&image, 2), 1), 2);
-    assert_eq!(elect_unclean_leaders(&image, &RULES, 10), (vec![], false));
+    assert_eq!(Pass::Unclean.run(context(&image), 10), (vec![], false));
     let allow = super::super::configs::ConfigOperation::Set("true".to_owned());
     let records = super::super::configs::incremental_alter_configs(
         &image,
@@ -138,7 +151,7 @@ fn topics_that_allow_it_get_an_unclean_leader_by_themselves() {
         &TestRules,
     );
     let image = apply(&image, &records.expect("allowed"));
-    let (records, more) = elect_unclean_leaders(&image, &RULES, 10);
+    let (records, more) = Pass::Unclean.run(context(&image), 10);
     assert_eq!((records.len(), more), (1, false));
     assert_eq!(
         state(&apply(&image, &records)),

@@ -2,15 +2,14 @@
 
 use highwater_types::Room::{self, Ample, Full, Low};
 
-use super::super::elect_leaders::balance_leaders_by_reports;
-use super::super::full_disks::{Shortages, replace_full_leaders};
+use super::super::full_disks::Shortages;
 use super::super::liveness::{BrokerLiveness, LivenessConfig};
 use super::*;
 
 const LATER_MS: i64 = 2000;
 
 /// A controller to which brokers 1, 2 and so on have reported these rooms at time 0.
-fn reported(image: &ClusterImage, rooms: &[Room]) -> BrokerLiveness {
+pub(super) fn reported(image: &ClusterImage, rooms: &[Room]) -> BrokerLiveness {
     let mut liveness = BrokerLiveness::new(LivenessConfig::new(9000), image, 0);
     for (id, room) in (1..).zip(rooms) {
         let sent = Shortages::from_iter([(directory(id), *room)]).encode();
@@ -21,12 +20,14 @@ fn reported(image: &ClusterImage, rooms: &[Room]) -> BrokerLiveness {
     liveness
 }
 
-fn three_replicas() -> ClusterImage {
+pub(super) fn three_replicas() -> ClusterImage {
     with_replicas(&cluster_of(&[1, 2, 3]), "t", &[&[1, 2, 3]], &[])
 }
 
 fn after_pass(image: &ClusterImage, rooms: &[Room], now_ms: i64) -> ClusterImage {
-    let records = replace_full_leaders(image, &RULES, &reported(image, rooms), 10, now_ms);
+    let liveness = reported(image, rooms);
+    let context = ElectionContext::new(image, &RULES, &liveness);
+    let (records, _) = Pass::FullLeaders { now_ms }.run(context, 10);
     if records.is_empty() {
         image.clone()
     } else {
@@ -61,7 +62,8 @@ fn a_full_leader_gets_time_to_report_that_it_has_room_again_too() {
     let mut liveness = reported(&image, &[Full, Full, Full]);
     let broker = image.broker(BrokerId(2)).expect("registered");
     liveness.on_shortages(broker.id, broker.epoch, Shortages::default(), LATER_MS);
-    let moved = |now_ms| replace_full_leaders(&image, &RULES, &liveness, 10, now_ms).len();
+    let context = ElectionContext::new(&image, &RULES, &liveness);
+    let moved = |now_ms| Pass::FullLeaders { now_ms }.run(context, 10).0.len();
     assert_eq!([moved(LATER_MS + 1000), moved(2 * LATER_MS)], [0, 1]);
 }
 
@@ -88,7 +90,8 @@ fn a_preferred_leader_returns_only_with_as_much_room_as_the_current_one() {
         ([Full, Full], true),
     ] {
         let liveness = reported(&image, &rooms);
-        let (records, _) = balance_leaders_by_reports(&image, &RULES, Some(&liveness), 10);
+        let context = ElectionContext::new(&image, &RULES, &liveness);
+        let (records, _) = Pass::Preferred.run(context, 10);
         assert_eq!(!records.is_empty(), returns, "{rooms:?}");
     }
 }

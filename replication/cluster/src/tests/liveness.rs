@@ -6,7 +6,6 @@ use super::super::heartbeat::{
     BrokerControlState, BrokerHeartbeat, HeartbeatReply, broker_heartbeat,
 };
 use super::super::liveness::{BrokerLiveness, LivenessConfig};
-use super::super::stalled_leaders::replace_stalled_leaders;
 use super::*;
 
 const SESSION_MS: i64 = 9000;
@@ -372,10 +371,8 @@ fn a_broker_that_applies_no_metadata_stops_leading_where_enough_others_do_apply_
                 liveness.on_heartbeat(&image, BrokerId(id), epoch(&image, id), offset, now_ms);
             }
         }
-        let after = apply(
-            &image,
-            &replace_stalled_leaders(&image, &RULES, &liveness, 10),
-        );
+        let context = ElectionContext::new(&image, &RULES, &liveness);
+        let after = apply(&image, &Pass::StalledLeaders.run(context, 10).0);
         assert_invariants(&after);
         state(&after).0
     };

@@ -56,7 +56,7 @@ fn reassigned(image: &ClusterImage, replicas: Option<Vec<i32>>) -> ClusterImage 
         replicas,
     }];
     let (records, results) =
-        alter_partition_reassignments(image, &RULES, &request, true).expect("one entry");
+        alter_partition_reassignments(context(image), &request, true).expect("one entry");
     assert_eq!(results, [Ok(())]);
     apply(image, &records)
 }

@@ -23,6 +23,7 @@ mod lowered;
 mod model;
 mod observers;
 mod placement;
+mod ranking;
 mod reassign;
 mod registration;
 mod security_changes;
@@ -34,10 +35,13 @@ use uuid::Uuid;
 
 use super::configs::ConfigRules;
 use super::create_topics::{NewTopic, TopicDefaults};
+use super::election_context::ElectionContext;
+use super::election_passes::Pass;
 use super::image::PartitionImage;
 use super::image::{ELR_FEATURE, METADATA_VERSION_FEATURE};
 use super::records::FeatureLevelRecord;
 use super::topic_rules::ReplicationDefaults;
+use super::unclean_recovery::UncleanRecovery;
 use super::{ClusterError, ClusterImage, ConfigMap, ConfigResource, MetadataRecord, ResourceType};
 
 pub(super) const DEFAULTS: TopicDefaults = TopicDefaults {
@@ -184,6 +188,11 @@ pub(super) const RULES: ReplicationDefaults = ReplicationDefaults {
     unclean_leader_election_enable: false,
 };
 
+/// What a controller knows that has had no heartbeat.
+pub(super) fn context(image: &ClusterImage) -> ElectionContext<'_> {
+    ElectionContext::without_reports(image, &RULES)
+}
+
 /// Partition 0 of topic `t`.
 pub(super) fn partition(image: &ClusterImage) -> &PartitionImage {
     image.partition("t", 0).expect("the partition")
@@ -211,14 +220,14 @@ pub(super) fn state(image: &ClusterImage) -> State {
 }
 
 pub(super) fn fence(image: &ClusterImage, id: i32) -> ClusterImage {
-    let records = super::broker_changes::fence_broker(image, &RULES, BrokerId(id));
+    let records = super::broker_changes::fence_broker(context(image), BrokerId(id));
     apply(image, &records.expect("registered"))
 }
 
 pub(super) fn unfence(image: &ClusterImage, id: i32) -> ClusterImage {
     let id = BrokerId(id);
     let epoch = image.broker(id).expect("registered").epoch;
-    let records = super::broker_changes::unfence_broker(image, &RULES, id, epoch);
+    let records = super::broker_changes::unfence_broker(context(image), id, epoch);
     apply(image, &records.expect("registered"))
 }
 

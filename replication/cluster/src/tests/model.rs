@@ -162,7 +162,7 @@ fn judge(
             let (mut records, epoch) = registered.expect("registers");
             let fenced = apply(image, &records);
             let unfenced =
-                super::super::broker_changes::unfence_broker(&fenced, &RULES, broker, epoch);
+                super::super::broker_changes::unfence_broker(context(&fenced), broker, epoch);
             records.extend(unfenced.expect("registered"));
             records
         }

@@ -97,7 +97,7 @@ fn a_replica_that_becomes_an_observer_leaves_isr_and_leadership() {
     let after = set_observers(&image, "1").expect("others are in sync");
     assert_eq!(state(&after), (vec![2, 3], vec![], vec![], 2, 1, 1));
     // The preferred leader is now the first that can lead.
-    let balanced = super::super::elect_leaders::balance_leaders(&after, &RULES, 10);
+    let balanced = Pass::Preferred.run(context(&after), 10);
     assert_eq!(balanced, (vec![], false));
     // It votes again once it is none any more, by way of the ISR.
     let back = set_observers(&after, "").expect("allowed");
@@ -145,7 +145,7 @@ fn a_reassignment_does_not_wait_for_an_observer() {
         replicas: Some(vec![1, 2, 3]),
     };
     let (records, results) =
-        super::super::reassign::alter_partition_reassignments(&image, &RULES, &[target], true)
+        super::super::reassign::alter_partition_reassignments(context(&image), &[target], true)
             .expect("judged");
     assert_eq!(results, [Ok(())]);
     let image = apply(&image, &records);

@@ -106,7 +106,7 @@ fn another_rack_counts_for_more_than_that_its_only_broker_is_fenced() {
 fn a_broker_that_is_stopping_or_has_stopped_gets_only_replicas_that_no_other_can_take() {
     let image = cluster(&[(1, "a"), (2, "a"), (3, "b")]);
     let stopping =
-        super::super::broker_changes::begin_controlled_shutdown(&image, &RULES, BrokerId(3));
+        super::super::broker_changes::begin_controlled_shutdown(context(&image), BrokerId(3));
     let image = apply(&image, &stopping.expect("registered"));
     for image in [fence(&image, 3), image] {
         for replicas in placed(&image, 6, 2) {
@@ -123,7 +123,7 @@ fn no_rack_is_reached_by_a_stopped_broker_in_place_of_a_running_one() {
     let mut image = cluster(&[(1, "a"), (2, "a"), (3, "b"), (4, "c")]);
     for id in [3, 4] {
         let stopping =
-            super::super::broker_changes::begin_controlled_shutdown(&image, &RULES, BrokerId(id));
+            super::super::broker_changes::begin_controlled_shutdown(context(&image), BrokerId(id));
         image = fence(&apply(&image, &stopping.expect("registered")), id);
     }
     for replicas in placed(&image, 6, 3) {

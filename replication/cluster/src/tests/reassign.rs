@@ -20,7 +20,7 @@ fn reassign(
 ) -> (ClusterImage, Result<(), ClusterError>) {
     let request = [reassignment(replicas)];
     let (records, mut results) =
-        alter_partition_reassignments(image, &RULES, &request, true).expect("judged one by one");
+        alter_partition_reassignments(context(image), &request, true).expect("judged one by one");
     let after = apply(image, &records);
     assert_invariants(&after);
     (after, results.remove(0))
@@ -78,8 +78,7 @@ fn a_reassignment_ends_when_all_that_stay_are_in_sync() {
     assert!(partition(&image).is_reassigning());
     let image = {
         let records = super::super::alter_partition::alter_partition(
-            &image,
-            &RULES,
+            context(&image),
             BrokerId(1),
             image.broker(BrokerId(1)).expect("registered").epoch,
             &[super::alter_partition::proposal(&image, &[1, 2, 4, 5])],
@@ -276,7 +275,7 @@ fn a_target_must_be_possible() {
         ..reassignment(Some(&[1]))
     };
     let (_, results) =
-        alter_partition_reassignments(&image, &RULES, &[unknown], true).expect("judged");
+        alter_partition_reassignments(context(&image), &[unknown], true).expect("judged");
     assert_eq!(
         results[0],
         Err(ClusterError::UnknownTopicOrPartition(
@@ -290,7 +289,7 @@ fn the_number_of_replicas_stays_unless_it_may_change() {
     let judge = |image: &ClusterImage, replicas: &[i32]| {
         let request = [reassignment(Some(replicas))];
         let (records, mut results) =
-            alter_partition_reassignments(image, &RULES, &request, false).expect("judged");
+            alter_partition_reassignments(context(image), &request, false).expect("judged");
         (apply(image, &records), results.remove(0))
     };
     let image = cluster();
@@ -309,7 +308,7 @@ fn the_number_of_replicas_stays_unless_it_may_change() {
 fn the_same_partition_twice_is_refused_the_second_time() {
     let request = [reassignment(Some(&[4])), reassignment(Some(&[5]))];
     let (records, results) =
-        alter_partition_reassignments(&cluster(), &RULES, &request, true).expect("judged");
+        alter_partition_reassignments(context(&cluster()), &request, true).expect("judged");
     assert_eq!(
         (records.len(), results[0].is_ok(), results[1].is_ok()),
         (1, true, false)

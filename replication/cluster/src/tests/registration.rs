@@ -224,7 +224,7 @@ fn log_directories_must_be_there_and_belong_to_the_broker_alone() {
 fn a_run_in_controlled_shutdown_that_restarts_is_not_shutting_down_any_more() {
     let image = cluster_of(&[1]);
     let records =
-        super::super::broker_changes::begin_controlled_shutdown(&image, &RULES, BrokerId(1));
+        super::super::broker_changes::begin_controlled_shutdown(context(&image), BrokerId(1));
     let image = apply(&image, &records.expect("registered"));
     let image = restart(&image, 1, None);
     let broker = image.broker(BrokerId(1)).expect("registered");

@@ -8,9 +8,7 @@ mod sessions;
 use highwater_types::LeaderEpoch;
 
 use super::super::ClusterDelta;
-use super::super::elect_leaders::{
-    ElectionType, balance_leaders, elect_leaders_by_log_ends, elect_unclean_leaders,
-};
+use super::super::elect_leaders::{ElectionType, elect_leaders};
 use super::super::intact::Intact;
 use super::super::liveness::{BrokerLiveness, LivenessConfig};
 use super::super::log_ends::{
@@ -176,7 +174,7 @@ fn an_absent_replica_is_waited_for_until_the_timeout() {
     scene.report(2, up_to(9));
     scene.report(3, up_to(5));
     assert_eq!(scene.pass(50).due_ms, Some(50 + TIMEOUT_MS));
-    assert_eq!(balance_leaders(&scene.image, &RULES, 10).0, []);
+    assert_eq!(Pass::Preferred.run(context(&scene.image), 10).0, []);
     assert_eq!(scene.leader_at(49 + TIMEOUT_MS), -1);
     assert_eq!(scene.pass(50 + TIMEOUT_MS).timed_out, 1);
     assert_eq!(scene.leader_at(50 + TIMEOUT_MS), 2);
@@ -275,8 +273,7 @@ fn an_unclean_election_that_is_asked_for_takes_the_best_replica_that_is_known() 
     let ask = |Scene {
                    image, recovery, ..
                }: &Scene| {
-        let elected =
-            elect_leaders_by_log_ends(image, &RULES, recovery, ElectionType::Unclean, None);
+        let elected = elect_leaders(context(image), recovery, ElectionType::Unclean, None);
         let leader = state(&apply(image, &elected.unwrap().0)).3;
         (recovery.has_live_reports(image, &RULES, None), leader)
     };

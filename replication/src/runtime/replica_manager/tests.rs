@@ -28,7 +28,7 @@ use crate::cluster::alter_partition::{IsrProposal, alter_partition};
 use crate::cluster::broker_changes::{fence_broker, unfence_broker};
 use crate::cluster::records::{ConfigRecord, PartitionRecord, RemoveTopicRecord, TopicRecord};
 use crate::cluster::topic_rules::ReplicationDefaults;
-use crate::cluster::{ClusterError, MetadataRecord};
+use crate::cluster::{ClusterError, ElectionContext, MetadataRecord};
 use crate::runtime::settings::ReplicaSettings;
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use crate::state::commit::Acks;
@@ -184,14 +184,20 @@ impl Cluster {
 
     fn fence(&self, broker: BrokerId) {
         let image = Arc::clone(&self.0.image.lock());
-        let records = fence_broker(&image, &DEFAULTS, broker).expect("registered");
+        let records = fence_broker(ElectionContext::without_reports(&image, &DEFAULTS), broker)
+            .expect("registered");
         self.0.commit(&records);
     }
 
     fn unfence(&self, broker: BrokerId) {
         let image = Arc::clone(&self.0.image.lock());
         let epoch = image.broker(broker).expect("registered").epoch;
-        let records = unfence_broker(&image, &DEFAULTS, broker, epoch).expect("registered");
+        let records = unfence_broker(
+            ElectionContext::without_reports(&image, &DEFAULTS),
+            broker,
+            epoch,
+        )
+        .expect("registered");
         self.0.commit(&records);
     }
 

@@ -27,13 +27,8 @@ use highwater_config::DynamicConfig;
 use highwater_host::{clock, task};
 use highwater_replication::cluster::broker_changes::fence_broker;
 use highwater_replication::cluster::delegation_tokens::sweep_tokens;
-use highwater_replication::cluster::elect_leaders::{
-    balance_leaders_by_reports, elect_unclean_leaders,
-};
+use highwater_replication::cluster::election_passes::Pass;
 use highwater_replication::cluster::features::{ControllerFeatures, finalize_added_features};
-use highwater_replication::cluster::full_disks::replace_full_leaders;
-use highwater_replication::cluster::liveness::BrokerLiveness;
-use highwater_replication::cluster::stalled_leaders::{replace_stalled_leaders, stalled_brokers};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord, ReplicationDefaults};
 use highwater_replication::runtime::log_names;
 use highwater_storage::BrokerId;
@@ -43,6 +38,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use crate::broker_sessions::BrokerSessions;
 use crate::config_rules::replication_defaults;
 use crate::deadline::sleep_until_due;
+use crate::election_inputs::ElectionInputs;
 use crate::election_log;
 use crate::error::log_failure;
 use crate::features::supported_features;
@@ -100,17 +96,7 @@ impl ControllerBackground {
             let seconds = current.leader_imbalance_check_interval_seconds;
             tasks.spawn(task::boxed(every(millis(seconds.saturating_mul(1000)), {
                 let work = work.clone();
-                move || {
-                    work.clone()
-                        .run_elections("preferred", |image, defaults, liveness, _| {
-                            balance_leaders_by_reports(
-                                image,
-                                defaults,
-                                Some(liveness),
-                                MAX_ELECTIONS,
-                            )
-                        })
-                }
+                move || work.clone().run_elections("preferred", Pass::Preferred)
             })));
         }
         if current.delegation_token_secret().is_some() {
@@ -122,19 +108,11 @@ impl ControllerBackground {
         }
         let interval_ms = current.unclean_leader_election_interval_ms;
         tasks.spawn(task::boxed(every(millis(interval_ms), move || {
-            work.clone()
-                .run_elections("unclean", |image, defaults, _, _| {
-                    elect_unclean_leaders(image, defaults, MAX_ELECTIONS)
-                })
+            work.clone().run_elections("unclean", Pass::Unclean)
         })));
         Self { _tasks: tasks }
     }
 }
-
-/// A rule that elects at most [`MAX_ELECTIONS`] leaders, at a time of the sessions' clock. It returns the records, and
-/// whether more elections may be due.
-type Elections =
-    fn(&ClusterImage, &ReplicationDefaults, &BrokerLiveness, i64) -> (Vec<MetadataRecord>, bool);
 
 impl Work {
     /// Fences brokers whose heartbeats have stopped, and replaces leaders whose brokers apply no metadata, forever. It
@@ -216,13 +194,14 @@ impl Work {
             if !is_silent {
                 return;
             }
-            let (sessions, defaults) = (Arc::clone(&self.sessions), self.defaults());
+            let (sessions, inputs) = (Arc::clone(&self.sessions), self.election_inputs());
             let fenced = self.controller.commit(move |image, _| {
                 // Check again: a heartbeat may have arrived since.
                 let silent = sessions.with(epoch, image, |liveness, now_ms| {
                     liveness.expired_broker(image, now_ms - deaf_ms)
                 });
-                let records = silent.map(|id| fence_broker(image, &defaults, id));
+                let records =
+                    silent.map(|id| inputs.decide(image, |context| fence_broker(context, id)));
                 match (silent, records) {
                     (Some(id), Some(Ok(records))) => Decision {
                         records,
@@ -264,23 +243,16 @@ impl Work {
     /// Moves leadership away from brokers that send heartbeats but apply no metadata. Partitions beyond
     /// [`MAX_ELECTIONS`] wait for the next check of the sessions.
     async fn replace_stalled_leaders(&self) {
-        let Some(epoch) = self.controller.active_epoch() else {
-            return;
-        };
-        let image = self.controller.committed().image();
-        let liveness = self
-            .sessions
-            .with(epoch, &image, |liveness, _| liveness.clone());
-        let brokers: Vec<i32> = stalled_brokers(&image, &liveness)
-            .iter()
-            .map(|id| id.0)
-            .collect();
+        let (image, inputs) = (self.controller.committed().image(), self.election_inputs());
+        let stalled = inputs.decide(&image, |context| context.stalled_brokers());
+        let brokers: Vec<i32> = stalled.iter().map(|id| id.0).collect();
         if brokers.is_empty() {
             return;
         }
-        let defaults = self.defaults();
         let replaced = self.controller.commit(move |image, _| {
-            let records = replace_stalled_leaders(image, &defaults, &liveness, MAX_ELECTIONS);
+            let (records, _) = inputs.decide(image, |context| {
+                Pass::StalledLeaders.run(context, MAX_ELECTIONS)
+            });
             Decision {
                 response: records.len(),
                 records,
@@ -308,16 +280,12 @@ impl Work {
                 })
             })
         };
-        let elections: Elections = |image, defaults, liveness, now_ms| {
-            let records = replace_full_leaders(image, defaults, liveness, MAX_ELECTIONS, now_ms);
-            let may_be_more = records.len() >= MAX_ELECTIONS;
-            (records, may_be_more)
-        };
         loop {
             self.sessions.until_disk_is_full().await;
             while is_any_full() {
+                let now_ms = self.sessions.now_ms();
                 self.clone()
-                    .run_elections("away from full disks", elections)
+                    .run_elections("away from full disks", Pass::FullLeaders { now_ms })
                     .await;
                 tokio::time::sleep(FULL_DISK_INTERVAL).await;
             }
@@ -453,16 +421,14 @@ impl Work {
         }
     }
 
-    /// Elects partition leaders with `elections`, at most `MAX_ELECTIONS` in each commit, until none are left, a commit
+    /// Elects partition leaders by `pass`, at most `MAX_ELECTIONS` in each commit, until none are left, a commit
     /// fails, or this node is no longer the active controller. `kind` names the elections in the log.
-    async fn run_elections(self, kind: &'static str, elections: Elections) {
-        while let Some(epoch) = self.controller.active_epoch() {
-            let (sessions, defaults) = (Arc::clone(&self.sessions), self.defaults());
+    async fn run_elections(self, kind: &'static str, pass: Pass) {
+        while self.controller.is_active() {
+            let inputs = self.election_inputs();
             let elected = self.controller.commit(move |image, _| {
-                // A copy, so that heartbeats need not wait for the pass.
-                let (liveness, now_ms) =
-                    sessions.with(epoch, image, |liveness, now_ms| (liveness.clone(), now_ms));
-                let (records, may_be_more) = elections(image, &defaults, &liveness, now_ms);
+                let (records, may_be_more) =
+                    inputs.decide(image, |context| pass.run(context, MAX_ELECTIONS));
                 Decision {
                     response: (records.len(), may_be_more),
                     records,
@@ -497,6 +463,10 @@ impl Work {
                 Err(error) => return log_failure("removing expired tokens", &error),
             }
         }
+    }
+
+    fn election_inputs(&self) -> ElectionInputs {
+        ElectionInputs::new(&self.controller, &self.sessions, &self.config)
     }
 
     /// This controller's current `min.insync.replicas` and `unclean.leader.election.enable`, for topics whose metadata

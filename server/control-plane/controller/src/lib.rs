@@ -38,6 +38,7 @@ mod broker_sessions;
 mod config_rules;
 mod counters;
 mod deadline;
+mod election_inputs;
 mod election_log;
 mod error;
 mod features;
@@ -72,6 +73,7 @@ pub use broker_sessions::BrokerSessions;
 pub use config_rules::{ServerConfigRules, replication_defaults, topic_defaults};
 #[doc(hidden)]
 pub use counters::QuorumCounters;
+pub use election_inputs::ElectionInputs;
 #[doc(hidden)]
 pub use error::CommitError;
 pub use error::ControllerError;

@@ -3,8 +3,8 @@
 use std::sync::mpsc;
 
 use highwater::controller::Decision;
-use highwater_replication::cluster::ReplicationDefaults;
 use highwater_replication::cluster::broker_changes::fence_broker;
+use highwater_replication::cluster::{ElectionContext, ReplicationDefaults};
 use highwater_storage::BrokerId;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use parking_lot::Mutex;
@@ -36,7 +36,11 @@ fn responses_during_fencing() -> [MetadataResponse; 2] {
         .publisher()
         .join(&controller.image(), vec![last_subscriber]);
     let fenced = controller.submit(|image, _| Decision {
-        records: fence_broker(image, &ReplicationDefaults::default(), BrokerId(1)).unwrap(),
+        records: fence_broker(
+            ElectionContext::without_reports(image, &ReplicationDefaults::default()),
+            BrokerId(1),
+        )
+        .unwrap(),
         response: (),
     });
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -81,7 +85,11 @@ fn metadata_lists_a_fenced_broker_rather_than_none() {
     // A heartbeat that was already due may unfence it again.
     until("the broker is asked while it is fenced", || {
         let fenced = controller.submit(|image, _| Decision {
-            records: fence_broker(image, &ReplicationDefaults::default(), BrokerId(1)).unwrap(),
+            records: fence_broker(
+                ElectionContext::without_reports(image, &ReplicationDefaults::default()),
+                BrokerId(1),
+            )
+            .unwrap(),
             response: (),
         });
         runtime.block_on(fenced).unwrap();

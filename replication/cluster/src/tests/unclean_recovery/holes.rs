@@ -52,7 +52,7 @@ fn outcome(replicas: [Replica; 3]) -> (i32, Option<i64>) {
     let mut scene = Scene::crashed("2", &[1, 2, 3]);
     scene.report_all(replicas);
     let (image, recovery) = (&scene.image, &scene.recovery);
-    let asked = elect_leaders_by_log_ends(image, &RULES, recovery, ElectionType::Unclean, None);
+    let asked = elect_leaders(context(image), recovery, ElectionType::Unclean, None);
     let records = scene.pass(0).records;
     assert_eq!(asked.unwrap().0, records);
     let election = records.last();

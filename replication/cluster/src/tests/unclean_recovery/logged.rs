@@ -13,7 +13,7 @@ fn risks(scene: &mut Scene, change: impl FnOnce(&mut Scene)) -> Vec<(i32, Risk)>
 
 fn ask(scene: &mut Scene) {
     let (image, recovery) = (&scene.image, &scene.recovery);
-    let elected = elect_leaders_by_log_ends(image, &RULES, recovery, ElectionType::Unclean, None);
+    let elected = elect_leaders(context(image), recovery, ElectionType::Unclean, None);
     scene.image = apply(image, &elected.unwrap().0);
 }
 

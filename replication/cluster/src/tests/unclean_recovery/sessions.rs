@@ -93,7 +93,7 @@ fn a_topic_that_allows_unclean_elections_waits_for_a_starting_broker_too() {
     scene.report(1, up_to(5));
     scene.heartbeat(2, 0);
     assert_eq!(scene.leader_at(0), -1);
-    assert_eq!(elect_unclean_leaders(&scene.image, &RULES, 10).0, []);
+    assert_eq!(Pass::Unclean.run(context(&scene.image), 10).0, []);
     assert_eq!(finish_start(&mut scene, 2, HOUR_MS), 2);
 }
 
@@ -103,6 +103,6 @@ fn an_operator_can_elect_without_a_broker_that_never_reports() {
     scene.heartbeat(2, 0);
     let (image, recovery) = (&scene.image, &scene.recovery);
     assert!(recovery.has_live_reports(image, &RULES, None));
-    let elected = elect_leaders_by_log_ends(image, &RULES, recovery, ElectionType::Unclean, None);
+    let elected = elect_leaders(context(image), recovery, ElectionType::Unclean, None);
     assert_eq!(state(&apply(image, &elected.unwrap().0)).3, 3);
 }

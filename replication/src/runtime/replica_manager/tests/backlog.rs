@@ -63,7 +63,9 @@ async fn an_old_topic_gets_its_new_leader_before_the_logs_of_a_new_one_are_creat
     cluster.create_topic(&[B2, B1, B3]);
     cluster.commit_in_no_time(&creation(BIG, 1000));
     let image = Arc::clone(&cluster.0.image.lock());
-    cluster.commit_in_no_time(&fence_broker(&image, &DEFAULTS, B2).expect("registered"));
+    cluster.commit_in_no_time(
+        &fence_broker(ElectionContext::without_reports(&image, &DEFAULTS), B2).expect("registered"),
+    );
     assert!(cluster.partition(B1).view().is_leader());
     assert!(cluster.big_folders().is_empty());
     assert!(is_settled(replicas, TOPIC).await && !is_settled(replicas, BIG).await);

@@ -25,7 +25,12 @@ impl Cluster {
         let wanted = self.replicas(broker).wanted_assignments();
         let image = Arc::clone(&self.0.image.lock());
         let epoch = image.broker(broker).expect("registered").epoch;
-        let judged = assign_replicas_to_dirs(&image, &DEFAULTS, broker, epoch, &wanted);
+        let judged = assign_replicas_to_dirs(
+            ElectionContext::without_reports(&image, &DEFAULTS),
+            broker,
+            epoch,
+            &wanted,
+        );
         let (records, results) = judged.expect("of this run");
         assert!(results.iter().all(Result::is_ok), "{results:?}");
         self.0.commit(&records);
@@ -209,7 +214,12 @@ async fn a_replica_that_was_lost_is_told_to_be_back() {
         // One after the other, as each is judged on what the one before made.
         let image = Arc::clone(&cluster.0.image.lock());
         let epoch = image.broker(broker).expect("registered").epoch;
-        let judged = assign_replicas_to_dirs(&image, &DEFAULTS, broker, epoch, &[lost]);
+        let judged = assign_replicas_to_dirs(
+            ElectionContext::without_reports(&image, &DEFAULTS),
+            broker,
+            epoch,
+            &[lost],
+        );
         cluster.0.commit(&judged.expect("judged").0);
     }
     let leader = |broker| cluster.partition(broker).view().leader;

@@ -33,7 +33,12 @@ impl AlterPartitionChannel for Way {
             let proposals: Vec<IsrProposal> = partitions.iter().map(to_proposal).collect();
             let image = Arc::clone(&self.shared.image.lock());
             let epoch = image.broker(self.from).expect("registered").epoch;
-            let judged = alter_partition(&image, &DEFAULTS, self.from, epoch, &proposals);
+            let judged = alter_partition(
+                ElectionContext::without_reports(&image, &DEFAULTS),
+                self.from,
+                epoch,
+                &proposals,
+            );
             let (records, results) =
                 judged.map_err(|error| AlterPartitionChannelError(error.to_string()))?;
             self.shared.commit(&records);

@@ -137,8 +137,12 @@ async fn a_reassignment_moves_a_replica_with_its_log() {
         partition: 0,
         replicas: Some(vec![1, 3]),
     };
-    let (records, _) =
-        alter_partition_reassignments(&image, &DEFAULTS, &[moved], false).expect("allowed");
+    let (records, _) = alter_partition_reassignments(
+        ElectionContext::without_reports(&image, &DEFAULTS),
+        &[moved],
+        false,
+    )
+    .expect("allowed");
     cluster.0.commit(&records);
     cluster
         .until("it is done", || cluster.isr() == [B1, B3])

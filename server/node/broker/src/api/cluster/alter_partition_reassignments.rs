@@ -1,6 +1,6 @@
 //! AlterPartitionReassignments (KIP-455): replicas move to other brokers, or a move is cancelled.
 
-use highwater_controller::replication_defaults;
+use highwater_controller::ElectionInputs;
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
@@ -34,9 +34,11 @@ pub(super) async fn handle(
         })
     }));
     let may_change = request.allow_replication_factor_change;
-    let defaults = replication_defaults(&part.config.current());
+    let inputs = ElectionInputs::new(&part.controller, &part.broker_sessions, &part.config);
     let submitted = submit_within(part, request.timeout_ms, move |image| {
-        alter_partition_reassignments(image, &defaults, &reassignments, may_change)
+        inputs.decide(image, |context| {
+            alter_partition_reassignments(context, &reassignments, may_change)
+        })
     });
     let response = AlterPartitionReassignmentsResponse::default()
         .with_allow_replication_factor_change(may_change);

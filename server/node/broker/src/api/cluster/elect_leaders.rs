@@ -3,14 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_controller::replication_defaults;
+use highwater_controller::{ElectionInputs, replication_defaults};
 use highwater_diagnosis::About;
 use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ReplicationDefaults;
-use highwater_replication::cluster::elect_leaders::{
-    ElectionType, TopicElections, elect_leaders_by_reports,
-};
+use highwater_replication::cluster::elect_leaders::{ElectionType, TopicElections, elect_leaders};
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
@@ -57,24 +55,13 @@ async fn elect(
             timeout_ms -= wait_ms;
         }
     }
-    let (sessions, epoch) = (
-        Arc::clone(&part.broker_sessions),
-        part.controller.active_epoch(),
-    );
+    let inputs = ElectionInputs::new(&part.controller, &part.broker_sessions, &part.config);
+    let sessions = Arc::clone(&part.broker_sessions);
     let submitted = submit_within(part, timeout_ms, move |image| {
-        let partitions = partitions.as_deref();
-        let liveness =
-            epoch.map(|epoch| sessions.with(epoch, image, |liveness, _| liveness.clone()));
-        let liveness = liveness.as_ref();
-        sessions.log_ends().with(image, |recovery| {
-            elect_leaders_by_reports(
-                image,
-                &defaults,
-                recovery,
-                liveness,
-                election_type,
-                partitions,
-            )
+        inputs.decide(image, |context| {
+            sessions.log_ends().with(image, |recovery| {
+                elect_leaders(context, recovery, election_type, partitions.as_deref())
+            })
         })
     });
     Ok(submitted.await?)

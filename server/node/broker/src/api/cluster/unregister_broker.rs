@@ -1,6 +1,6 @@
 //! UnregisterBroker (KIP-631): a broker that is gone for good is taken out of the cluster.
 
-use highwater_controller::replication_defaults;
+use highwater_controller::ElectionInputs;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::broker_changes::unregister_broker;
 use highwater_storage::BrokerId;
@@ -16,9 +16,11 @@ pub(super) async fn handle(
     request: &UnregisterBrokerRequest,
 ) -> Result<UnregisterBrokerResponse, Refusal> {
     let id = BrokerId(request.broker_id.0);
-    let defaults = replication_defaults(&part.config.current());
+    let inputs = ElectionInputs::new(&part.controller, &part.broker_sessions, &part.config);
     let submitted = submit(part, move |image| {
-        unregister_broker(image, &defaults, id).map(|records| (records, ()))
+        inputs
+            .decide(image, |context| unregister_broker(context, id))
+            .map(|records| (records, ()))
     });
     submitted.await?;
     Ok(UnregisterBrokerResponse::default().with_error_message(None))

@@ -1,6 +1,6 @@
 //! AlterPartition (KIP-497): a leader asks for another ISR, or to record deletions that a replica has missed.
 
-use highwater_controller::replication_defaults;
+use highwater_controller::ElectionInputs;
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ClusterError;
@@ -40,9 +40,11 @@ pub(super) async fn handle(
     let field = request.unknown_tagged_fields.get(&DELETIONS_TAG);
     let deletions = decode_deletions(field.map_or(&[][..], |bytes| bytes))
         .map_err(|_| ResponseError::InvalidRequest)?;
-    let defaults = replication_defaults(&part.config.current());
+    let inputs = ElectionInputs::new(&part.controller, &part.broker_sessions, &part.config);
     let submitted = commit(&part.controller, move |image| {
-        let (changes, results) = alter_partition(image, &defaults, sender, sender_epoch, &sound)?;
+        let (changes, results) = inputs.decide(image, |context| {
+            alter_partition(context, sender, sender_epoch, &sound)
+        })?;
         let (mut records, accepted) = record_deletions(image, sender, &deletions);
         records.extend(changes);
         Ok((records, (results, accepted)))

@@ -1,6 +1,6 @@
 //! AssignReplicasToDirs (KIP-858): a broker says in which of its log directories replicas are.
 
-use highwater_controller::replication_defaults;
+use highwater_controller::ElectionInputs;
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::assign_dirs::{DirectoryAssignment, assign_replicas_to_dirs};
@@ -37,9 +37,11 @@ pub(super) async fn handle(
             );
         }
     }
-    let defaults = replication_defaults(&part.config.current());
+    let inputs = ElectionInputs::new(&part.controller, &part.broker_sessions, &part.config);
     let submitted = commit(&part.controller, move |image| {
-        assign_replicas_to_dirs(image, &defaults, id, epoch, &assignments)
+        inputs.decide(image, |context| {
+            assign_replicas_to_dirs(context, id, epoch, &assignments)
+        })
     });
     let refused = |error| refuse(part, error, "log directories", id);
     let mut results = submitted.await.map_err(refused)?.into_iter();

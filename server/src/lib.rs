@@ -22,7 +22,7 @@ mod notices;
 mod runtime;
 
 pub use embedded::EmbeddedBroker;
-pub use highwater_broker::{api, broker, console, fetch_session, log_dirs, metrics, refusals};
+pub use highwater_broker::{api, broker, fetch_session, log_dirs, metrics, refusals};
 pub use highwater_config as config;
 pub use highwater_controller as controller;
 pub use highwater_metadata as metadata;

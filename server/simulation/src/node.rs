@@ -8,6 +8,7 @@ use std::time::Duration;
 use highwater_broker::broker::{BoundListeners, Broker, RunningBroker, StartError};
 use highwater_broker::log_dirs;
 use highwater_config::{DynamicConfig, StaticConfig};
+use highwater_host::net::Loopback;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_storage::MetaProperties;
 use parking_lot::{Condvar, Mutex};
@@ -306,13 +307,13 @@ impl Node {
         let config = Arc::new(DynamicConfig::new(StaticConfig::from_entries(entries)?)?);
         let current = config.current();
         setup.format(&current)?;
-        let listeners = BoundListeners::bind(&current)?;
+        let listeners = BoundListeners::bind(&current, Loopback::AsNamed)?;
         let dirs = log_dirs::open(current.log_manager(), current.node_id, Some(CLUSTER_ID))?;
         if current.quorum.is_quorum_of_one() {
             dirs.refuse_lost_metadata()?;
         }
         let cancelled = async { drop((&mut stopped).await) };
-        let running = match RunningBroker::start_unless(listeners, dirs, config, cancelled).await {
+        let running = match RunningBroker::start(listeners, dirs, config, cancelled, |_| {}).await {
             Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(()),
             started => started?,
         };

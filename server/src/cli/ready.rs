@@ -140,13 +140,7 @@ fn client_options(security: &ListenerSecurityConfig) -> String {
 
 /// What clients are told, with brackets around an IPv6 address.
 fn address(listener: &Listener) -> String {
-    let host = listener.advertised_host.as_str();
-    let port = listener.advertised_port;
-    if host.contains(':') {
-        format!("[{host}]:{port}")
-    } else {
-        format!("{host}:{port}")
-    }
+    highwater_diagnosis::text::address(&listener.advertised_host, listener.advertised_port)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use highwater_test_cluster::Cluster;
 use highwater_test_cluster::api::{ControlApi, PREFIX};
 use highwater_test_cluster::folder::{self, TemporaryFolder};
 use highwater_test_cluster::plan::{MAX_BROKERS, Options, Plan, Settings};
-use highwater_web::WebServer;
+use highwater_web::{WebSecurity, WebServer};
 use rustix::fs::{FileType, fstat};
 use rustix::process::{Pid, getppid};
 use serde_json::json;
@@ -216,7 +216,7 @@ async fn serve(
         cluster: Arc::clone(cluster),
         port: address.port(),
     };
-    let _web = WebServer::on_listening(socket, Arc::new(api))?;
+    let _web = WebServer::start(socket.into(), Arc::new(api), WebSecurity::default(), None)?;
     let mut ready = json!({
         "bootstrap_servers": cluster.bootstrap_servers(),
         "control_url": format!("http://{address}{PREFIX}"),

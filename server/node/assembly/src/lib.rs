@@ -1,4 +1,4 @@
-//! Starts and stops a whole node: its broker, its HTTP port and its schema registry.
+//! Starts and stops a whole node: its broker, its HTTP port with the console, and its schema registry.
 //!
 //! `highwater start`, `EmbeddedBroker` and the test cluster all call [`Node::start`], and differ only in their [`Owner`].
 //! A node is **ready** when every port that its settings name is served, and its [`InitialData`] is loaded. That is when
@@ -7,6 +7,7 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod initial;
+mod pages;
 mod protections;
 #[cfg(not(feature = "schema-registry"))]
 mod without_registry;
@@ -16,7 +17,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use anyhow::{Result, anyhow};
-use highwater_broker::broker::{BoundListeners, Broker, BrokerPages, RunningBroker, StartError};
+use highwater_broker::broker::{BoundListeners, Broker, RunningBroker, StartError};
 use highwater_broker::log_dirs::{self, LogDirs};
 use highwater_config::{DynamicConfig, HTTP_LISTENERS, REGISTRY_LISTENERS};
 use highwater_console::Console;
@@ -30,6 +31,7 @@ use highwater_registry::{BoundRegistry, SchemaFiles, SchemaRegistry};
 use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 
 pub use self::initial::InitialData;
+pub use self::pages::BrokerPages;
 use self::protections::Protections;
 #[cfg(not(feature = "schema-registry"))]
 pub use self::without_registry::LocalRegistry;
@@ -99,8 +101,8 @@ impl Node {
             }
         });
         // Before any directory: with an address in use nothing changes on disk.
-        let listeners = BoundListeners::bind_on(&current, for_kafka)?;
-        let sockets = WebSockets::bind_on(&current.http_listeners, for_http)?;
+        let listeners = BoundListeners::bind(&current, for_kafka)?;
+        let sockets = WebSockets::bind(HTTP_LISTENERS, &current.http_listeners, for_http)?;
         let registry = BoundRegistry::bind(&config, for_registry)?;
         let listeners = owner.on_bound(listeners)?;
 
@@ -116,8 +118,8 @@ impl Node {
             current.http_security.clone(),
             current.security.reload_interval,
         )?;
-        let pages = Arc::new(BrokerPages::before_start(&config));
-        let web = WebServer::start_secured(sockets, BrokerSite::new(pages.clone()), security)?;
+        let pages = Arc::new(BrokerPages::new(&config));
+        let web = WebServer::start(sockets, BrokerSite::new(pages.clone()), security, None)?;
         owner.on_alive(&listeners, &web)?;
 
         let mut cancelled = pin!(cancelled);
@@ -125,7 +127,7 @@ impl Node {
             broker.set_awaits_initial_data(!initial.is_empty());
             pages.show(broker);
         };
-        let started = RunningBroker::start_announced(listeners, dirs, config, &mut cancelled, show);
+        let started = RunningBroker::start(listeners, dirs, config, &mut cancelled, show);
         let running = match Box::pin(started).await {
             Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(None),
             started => started?,
@@ -187,9 +189,7 @@ impl Node {
 
     /// The console's backend, which also exists without an HTTP port.
     pub fn console(&self) -> &Console {
-        self.pages
-            .node_console()
-            .expect("startup has shown the pages their node")
+        self.pages.node_console()
     }
 
     /// Empty if the registry is off.

@@ -53,7 +53,7 @@ impl BoundRegistry {
         Ok(None)
     }
 
-    pub(crate) fn start(self, _: &Arc<Broker>, _: Option<&Console>) -> io::Result<SchemaRegistry> {
+    pub(crate) fn start(self, _: &Arc<Broker>, _: &Console) -> io::Result<SchemaRegistry> {
         match self {}
     }
 }

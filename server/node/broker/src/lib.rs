@@ -1,13 +1,12 @@
-//! A node: the handlers of the Kafka APIs, the start and stop of its parts, its metrics and its console.
+//! A node: the handlers of the Kafka APIs, the start and stop of its parts, and its metrics.
 //!
-//! Imports run one way: [`broker`] (start and stop) → [`api`], [`console`], [`metrics`] → `node` (the state of a running
+//! Imports run one way: [`broker`] (start and stop) → [`api`], [`metrics`] → `node` (the state of a running
 //! node). [`log_dirs`] opens the data directories before the start.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 pub mod api;
 pub mod broker;
-pub mod console;
 mod diagnosis;
 pub mod log_dirs;
 #[doc(hidden)]

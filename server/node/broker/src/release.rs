@@ -12,6 +12,6 @@ pub fn set_commit(commit: &'static str) {
     COMMIT.get_or_init(|| commit);
 }
 
-pub(crate) fn commit() -> &'static str {
+pub fn commit() -> &'static str {
     COMMIT.get().copied().unwrap_or("unknown")
 }

@@ -13,20 +13,22 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use highwater_authorizer::{Purpose, Resource};
+use highwater_client::Client;
 use highwater_cluster::{ClusterImage, TopicImage};
 use highwater_coordinator::partition_for;
 use highwater_diagnosis::{Query, Report};
-use highwater_network::{ANONYMOUS, Listener, ListenerKind, Proof, RequestContext, Session};
+use highwater_network::{ANONYMOUS, Proof, RequestContext, Session};
+use highwater_peer::connections::Connections;
 use highwater_storage::BrokerId;
 use highwater_wire::Api;
 use highwater_wire::messages::StreamsGroupDescribeRequest;
 use kafka_protocol::messages::ApiKey;
-use kafka_protocol::protocol::{Request, StrBytes};
+use kafka_protocol::protocol::Request;
 use tokio::time::timeout;
 
+use crate::Shared;
 use crate::failure::{Failure, Result, check};
 use crate::health::{self, PING_TIMEOUT};
-use crate::{Peers, Shared};
 
 /// How long the console waits for a broker's answer when it only reads state.
 pub(crate) const OVERVIEW_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -39,7 +41,7 @@ pub(crate) struct Caller<'a> {
     pub(crate) console: &'a Shared,
     pub(crate) image: Arc<ClusterImage>,
     ctx: RequestContext,
-    peers: &'a Peers,
+    peers: &'a Connections,
     timeout: Duration,
     /// Whether an idle connection is probed before a request. The overview has no time for that, and is asked for again.
     probes: bool,
@@ -48,15 +50,7 @@ pub(crate) struct Caller<'a> {
 impl<'a> Caller<'a> {
     /// The node itself, which no ACL limits: for what `http.console.access=overview` shows.
     pub(crate) fn of_node(console: &'a Shared) -> Self {
-        let mut ctx = console.node.local.context();
-        ctx.client_id = Some(StrBytes::from_static_str("console"));
-        ctx.listener = Arc::new(Listener {
-            name: console.listener_name.clone(),
-            kind: ListenerKind::Broker,
-            local_address: ctx.listener.local_address,
-            advertised_host: ctx.listener.advertised_host.clone(),
-            advertised_port: ctx.listener.advertised_port,
-        });
+        let ctx = (console.node.local).context_on(console.listener_name.clone(), "console".into());
         Caller {
             console,
             image: console.node.controller.image(),
@@ -170,7 +164,7 @@ impl<'a> Caller<'a> {
             let answer = answer.map_err(|_| failed(&"no answer in time"))?;
             return answer.map_err(|reason| failed(&reason));
         }
-        let client = self.peers.client(&self.image, broker);
+        let client = self.client(broker);
         let client = client.ok_or_else(|| failed(&"the broker has no inter-broker address"))?;
         let versions = version(R::KEY)..=version(R::KEY);
         // A distant broker may need longer for TLS and the login than a request may take, so a new connection gets
@@ -212,8 +206,12 @@ impl<'a> Caller<'a> {
         answer.map_err(|error| error.to_string())
     }
 
+    fn client(&self, broker: BrokerId) -> Option<Arc<Client>> {
+        self.peers.to(self.image.broker(broker)?)
+    }
+
     pub(crate) fn is_connected_to(&self, broker: BrokerId) -> bool {
-        let client = self.peers.client(&self.image, broker);
+        let client = self.client(broker);
         client.is_some_and(|client| client.is_connected())
     }
 

@@ -93,7 +93,7 @@ async fn answer(console: &Shared, request: Request<Incoming>) -> Result<Response
     {
         "about" => overview::about(node, read().err(), write().err()),
         "health" => health::report(node).await,
-        "memory" => node.console.memory().report(),
+        "memory" => (console.node.memory)().report(),
         "topics" => topics::list(node, arguments(&body)?).await,
         "topic" => overview::topic(node, read().ok(), arguments(&body)?).await?,
         "broker" => overview::broker(node, arguments(&body)?).await?,

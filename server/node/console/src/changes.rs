@@ -223,7 +223,8 @@ pub(crate) struct Reset {
 pub(crate) async fn plan_offsets(caller: &Caller<'_>, reset: Reset) -> Result {
     let group = idle_group(caller, &reset.group, &reset.topic).await?;
     let topic: Arc<str> = reset.topic.into();
-    let located = offsets::locate(caller, &topic, reset.partition, reset.to).await?;
+    let located =
+        offsets::locate(caller, &topic, reset.partition, reset.to, &BTreeMap::new()).await?;
     let rows = located.into_iter().map(|(partition, located)| {
         let committed = group.committed.get(&(Arc::clone(&topic), partition));
         Ok(json!({"partition": partition, "committed": committed, "offset": located?.offset}))

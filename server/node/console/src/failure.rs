@@ -2,11 +2,10 @@
 
 use std::fmt::Display;
 
+use highwater_wire::kafka_names::error_label;
 use hyper::StatusCode;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
-
-use crate::offsets::error_name;
 
 pub(crate) type Result<T = serde_json::Value> = std::result::Result<T, Failure>;
 
@@ -52,8 +51,8 @@ pub(crate) fn check(code: i16, message: Option<&StrBytes>) -> Result<()> {
         Some(_) => StatusCode::CONFLICT,
     };
     let text = match message.filter(|message| !message.is_empty()) {
-        Some(message) => format!("{}: {message}", error_name(code)),
-        None => error_name(code),
+        Some(message) => format!("{}: {message}", error_label(code)),
+        None => error_label(code),
     };
     Err(Failure::new(status, text))
 }

@@ -16,6 +16,7 @@ use highwater_cluster::{ClusterImage, PartitionImage};
 use highwater_controller::replication_defaults;
 use highwater_diagnosis::outages::Trouble;
 use highwater_host::clock;
+use highwater_peer::outages::{of_topic, silence_limit};
 use highwater_storage::BrokerId;
 use kafka_protocol::messages::ApiVersionsRequest;
 use serde_json::{Value, json};
@@ -24,7 +25,6 @@ use tokio::time::Instant;
 use crate::caller::Caller;
 use crate::failure::Result;
 use crate::metadata::{is_hidden, matching};
-use crate::outages::{of_topic, silence_limit};
 
 /// Time for a broker to answer a ping. It includes TLS and the login, which take several round trips.
 pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(3);
@@ -219,7 +219,7 @@ pub(crate) async fn report(caller: &Caller<'_>) -> Value {
     let defaults = replication_defaults(&node.config.current());
     // Taken anew, since the pings may have taken seconds.
     let mut problems = health.problems(&node.controller.image(), &defaults);
-    problems.extend(caller.console.memory().problems().map(|text| (WARN, text)));
+    problems.extend((node.memory)().problems().map(|text| (WARN, text)));
     let of_registry = caller.console.schemas.get().and_then(|it| it.problem());
     problems.extend(of_registry.map(|text| (BAD, text)));
     let injected = caller.console.injected_faults.get().map(|list| list());

@@ -17,13 +17,10 @@ mod clients;
 mod failure;
 mod groups;
 mod health;
-pub mod lag;
 mod memory;
 mod metadata;
-pub mod offsets;
-mod outages;
+mod offsets;
 mod overview;
-mod peers;
 mod records;
 mod replicas;
 mod schemas;
@@ -40,6 +37,7 @@ use highwater_authorizer::Authorizer;
 use highwater_client::ClientConfig;
 use highwater_config::{Budget, DynamicConfig};
 use highwater_controller::ControllerHandle;
+use highwater_peer::connections::Connections;
 use highwater_peer::controller_channel::LocalController;
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, ResponseBudget};
@@ -50,10 +48,6 @@ use tokio::time::Instant;
 use self::caller::{ACTION_TIMEOUT, Caller, OVERVIEW_TIMEOUT};
 #[doc(hidden)]
 pub use self::memory::MemoryUse;
-pub use self::metadata::address;
-#[doc(hidden)]
-pub use self::outages::outages;
-pub use self::peers::Peers;
 #[doc(hidden)]
 pub use self::schemas::{ChosenSchema, Decode, Decoded, NamedSchema, Schemas};
 
@@ -73,6 +67,8 @@ pub struct Node {
     pub version: &'static str,
     /// The commit that the program was built from.
     pub commit: &'static str,
+    /// How much of its budgets it uses now.
+    pub memory: Box<dyn Fn() -> MemoryUse + Send + Sync>,
 }
 
 /// Lists, in sentences, the faults that a test cluster is causing. No node can see all of them.
@@ -88,22 +84,21 @@ pub struct Console(Arc<Shared>);
 struct Shared {
     node: Node,
     listener_name: String,
-    overview_peers: Peers,
+    overview_peers: Connections,
     /// Connections of their own, so that a slow produce does not hold up the overview's requests.
-    action_peers: Peers,
+    action_peers: Connections,
     /// Separate connections for the offsets of share groups, for which a coordinator waits on other brokers.
-    share_peers: Peers,
+    share_peers: Connections,
     /// Separate connections for pings, which must not wait behind any other request.
-    ping_peers: Peers,
+    ping_peers: Connections,
     /// Separate connections for the reports on clients, which can be large.
-    report_peers: Peers,
+    report_peers: Connections,
     reports: clients::LastReports,
     /// Held while the rules run on reports.
     diagnosing: Arc<Mutex<()>>,
     pings: health::LastPings,
     topic_readers: groups::LastReaders,
     injected_faults: OnceLock<InjectedFaults>,
-    memory: OnceLock<Box<dyn Fn() -> MemoryUse + Send + Sync>>,
     schemas: OnceLock<Arc<dyn Schemas>>,
     /// The overview's groups and transactions, and when they were asked for.
     coordinated: Mutex<Option<(Instant, Rows)>>,
@@ -111,22 +106,19 @@ struct Shared {
     responses: ResponseBudget,
 }
 
-impl Shared {
-    fn memory(&self) -> MemoryUse {
-        self.memory.get().map(|usage| usage()).unwrap_or_default()
-    }
-}
-
 impl Console {
-    /// The console of `node`, which reaches the other brokers on the listener of this name.
-    pub fn new(node: Node, listener_name: String, client: ClientConfig) -> Self {
+    /// The console of `node`, which reaches the other brokers on their listener for brokers.
+    pub fn new(node: Node) -> Self {
+        let config = node.config.current();
+        let listener_name = config.inter_broker_listener_name.clone();
+        let client = config.console_client();
         let peers = |timeout| {
             let client = ClientConfig {
                 request_timeout: timeout,
                 connection_setup_timeout: health::PING_TIMEOUT,
                 ..client.clone()
             };
-            Peers::new(listener_name.clone(), client)
+            Connections::new(listener_name.clone(), client)
         };
         let limit =
             (node.config.static_config()).budget(Budget::HTTP, highwater_host::process_memory());
@@ -143,7 +135,6 @@ impl Console {
             pings: Default::default(),
             topic_readers: Default::default(),
             injected_faults: OnceLock::new(),
-            memory: OnceLock::new(),
             schemas: OnceLock::new(),
             listener_name,
             coordinated: Mutex::default(),
@@ -159,12 +150,6 @@ impl Console {
     /// Has every page show these faults. Only the first call counts.
     pub fn show_faults(&self, faults: InjectedFaults) {
         self.0.injected_faults.get_or_init(|| faults);
-    }
-
-    /// Has the pages show the memory that `usage` reports. Only the first call counts.
-    #[doc(hidden)]
-    pub fn show_memory(&self, usage: Box<dyn Fn() -> MemoryUse + Send + Sync>) {
-        self.0.memory.get_or_init(|| usage);
     }
 
     /// Has the pages show these schemas, and decode records with them. Only the first call counts.

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use highwater_cluster::{BrokerRegistration, ClusterImage, PartitionImage, TopicImage};
 use highwater_config::QuorumVoter;
+use highwater_diagnosis::text::address;
+use highwater_peer::offsets::Answer;
 use highwater_storage::BrokerId;
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, PARTITIONS_PER_PAGE};
@@ -13,7 +15,6 @@ use serde_json::{Value, json};
 
 use crate::failure::Result;
 use crate::health::Health;
-use crate::offsets::Answer;
 
 /// What each broker said of its replicas, or why it said nothing.
 pub(crate) type Answers = BTreeMap<BrokerId, Result<Answer>>;
@@ -196,15 +197,6 @@ fn controller_address(image: &ClusterImage, voter: &QuorumVoter) -> Option<Strin
     Some(address(&end_point.host, end_point.port))
 }
 
-/// `host:port`, with an IPv6 address in brackets.
-pub fn address(host: &str, port: u16) -> String {
-    if host.contains(':') {
-        format!("[{host}]:{port}")
-    } else {
-        format!("{host}:{port}")
-    }
-}
-
 pub(crate) fn broker_key(id: BrokerId) -> String {
     format!("broker/{:08}", id.0)
 }
@@ -309,9 +301,10 @@ pub(crate) mod tests {
     };
     use uuid::Uuid;
 
+    use highwater_peer::offsets::ReplicaOffsets;
+
     use super::*;
     use crate::failure::Failure;
-    use crate::offsets::ReplicaOffsets;
 
     /// Brokers 1 and 2, the latter fenced, and topics with so many partitions each.
     pub(crate) fn image(topics: &[(&str, i32)]) -> ClusterImage {

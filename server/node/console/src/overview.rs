@@ -7,7 +7,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use highwater_client::requests::EARLIEST;
 use highwater_cluster::{BrokerRegistration, TopicImage};
+use highwater_diagnosis::text::address;
 use highwater_host::clock;
+use highwater_peer::offsets::TopicPartitions;
 use highwater_storage::BrokerId;
 use highwater_web::ConsoleQuery;
 use highwater_web::rows::Rows;
@@ -18,7 +20,7 @@ use crate::calls::Named;
 use crate::failure::{Failure, Result};
 use crate::health::Health;
 use crate::metadata::{self, Answers, Page};
-use crate::offsets::{self, TopicPartitions};
+use crate::offsets;
 use crate::{groups, replicas, schemas, transactions};
 
 /// How long the rows of groups and transactions are reused, for every browser.
@@ -108,8 +110,7 @@ pub(crate) async fn broker(caller: &Caller<'_>, asked: Named) -> Result {
         .remove(&metadata::broker_key(broker.id))
         .unwrap_or_default();
     let listeners = broker.end_points.iter();
-    let listeners =
-        listeners.map(|at| format!("{}://{}", at.name, metadata::address(&at.host, at.port)));
+    let listeners = listeners.map(|at| format!("{}://{}", at.name, address(&at.host, at.port)));
     row["listeners"] = listeners.collect();
     row["page"] = page;
     Ok(row)

@@ -61,7 +61,6 @@ pub trait Decode: Send {
 /// The schema that encodes a key or value, which is then JSON.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ChosenSchema {
     pub subject: String,
     /// By default the latest.

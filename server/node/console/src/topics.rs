@@ -7,6 +7,8 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use highwater_client::requests::{EARLIEST, LATEST};
 use highwater_cluster::TopicImage;
+use highwater_diagnosis::lag;
+use highwater_peer::offsets::TopicPartitions;
 use highwater_storage::BrokerId;
 use highwater_web::PARTITIONS_PER_PAGE;
 use highwater_wire::strings::topic_name;
@@ -18,9 +20,8 @@ use serde_json::{Value, json};
 use crate::caller::Caller;
 use crate::groups;
 use crate::health::Health;
-use crate::lag;
 use crate::metadata::{matching, page_of, topic_row};
-use crate::offsets::{self, TopicPartitions};
+use crate::offsets;
 
 /// Partitions that are asked for at once.
 const PARTITIONS_PER_ROUND: usize = 10_000;

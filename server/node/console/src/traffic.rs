@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use highwater_client::requests::LATEST;
 use highwater_host::clock;
+use highwater_peer::offsets::TopicPartitions;
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::caller::Caller;
 use crate::failure::{Failure, Result};
 use crate::metadata::matching;
-use crate::offsets::{self, TopicPartitions};
+use crate::offsets;
 
 /// With more partitions, a chart would cost the brokers more than it is worth.
 const MAX_PARTITIONS: usize = 20_000;

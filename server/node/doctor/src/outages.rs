@@ -60,11 +60,8 @@ pub(crate) fn findings(cluster: &Cluster<'_>, known: &[Finding]) -> Vec<Finding>
 fn trouble_of(partition: &PartitionReplicas) -> Trouble {
     let in_sync = (partition.replicas.iter())
         .filter(|status| matches!(status.role, ReplicaRole::Leader | ReplicaRole::InSync));
-    match partition.leader {
-        None => Trouble::NoLeader,
-        Some(_) if Some(in_sync.count()) < partition.min_insync_replicas => Trouble::UnderMinIsr,
-        Some(_) => Trouble::UnderReplicated,
-    }
+    let min_isr = partition.min_insync_replicas.unwrap_or(0);
+    Trouble::of(partition.leader.is_some(), in_sync.count(), min_isr)
 }
 
 fn no_controller(reports: &[Report]) -> Option<Finding> {

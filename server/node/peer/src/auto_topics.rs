@@ -57,8 +57,8 @@ pub enum AutoTopicError {
 pub struct AutoTopicCreation {
     channel: ControllerChannel,
     config: Arc<DynamicConfig>,
-    cluster: Option<ClusterSize>,
-    metadata: Option<Arc<MetadataPublisher>>,
+    cluster: ClusterSize,
+    metadata: Arc<MetadataPublisher>,
     in_flight: Arc<Mutex<HashMap<String, InFlight>>>,
     failures: Arc<Mutex<Failures<MAX_FAILURES>>>,
     /// Of all creations, for a diagnosis. They hold nothing back.
@@ -76,36 +76,28 @@ struct InFlight {
 }
 
 impl AutoTopicCreation {
-    /// Creation over `channel`, with the defaults of `config`.
-    pub fn new(channel: ControllerChannel, config: Arc<DynamicConfig>) -> Self {
+    /// Creation over `channel`, with the defaults of `config`. The brokers in `metadata` decide the replication factor
+    /// of internal topics where none is configured.
+    pub fn new(
+        channel: ControllerChannel,
+        config: Arc<DynamicConfig>,
+        metadata: Arc<MetadataPublisher>,
+    ) -> Self {
         Self {
             channel,
             config,
-            cluster: None,
-            metadata: None,
+            cluster: ClusterSize::new(Arc::clone(&metadata)),
+            metadata,
             in_flight: Arc::default(),
             failures: Arc::default(),
             refusals: Arc::default(),
         }
     }
 
-    /// Lets the brokers in `metadata` decide the replication factor of internal topics where none is configured, and
-    /// has a creation last until its topic is there.
-    pub fn in_cluster(mut self, metadata: Arc<MetadataPublisher>) -> Self {
-        self.metadata = Some(Arc::clone(&metadata));
-        self.cluster = Some(ClusterSize::new(metadata));
-        self
-    }
-
-    /// Begins to make topics and does not wait; those that are being made already are left out. Failures are logged.
-    pub fn create_in_background(&self, names: &[&str]) {
-        self.begin(names);
-    }
-
-    /// Begins as [`create_in_background`](Self::create_in_background), at once. The future completes when each topic is
-    /// in this node's metadata, was refused, or takes too long.
+    /// Begins at once to make those of the topics that are not being made already. Failures are logged. The future
+    /// completes when each topic is in this node's metadata, was refused, or takes too long.
     pub fn create_and_wait(&self, names: &[&str]) -> impl Future<Output = ()> + use<> {
-        let creations = self.begin(names);
+        let creations = self.begin(names, |this, new| async move { this.create(&new).await });
         async move {
             for mut creation in creations {
                 // The caller finds the outcome in the metadata.
@@ -135,7 +127,7 @@ impl AutoTopicCreation {
         }
         let names = Vec::from_iter(topics.iter().map(|topic| topic.name.to_string()));
         let names = Vec::from_iter(names.iter().map(String::as_str));
-        self.begin_with(&names, move |this, new| async move {
+        self.begin(&names, move |this, new| async move {
             let is_new = HashSet::<&str>::from_iter(new.iter().map(String::as_str));
             topics.retain(|topic| is_new.contains(topic.name.as_str()));
             let results = this.send(topics).await;
@@ -164,12 +156,8 @@ impl AutoTopicCreation {
         self.refusals.lock().reason(name, clock::now())
     }
 
-    fn begin(&self, names: &[&str]) -> Vec<InFlight> {
-        self.begin_with(names, |this, new| async move { this.create(&new).await })
-    }
-
     /// Has `create` make those of the topics that are not being made yet.
-    fn begin_with<F>(
+    fn begin<F>(
         &self,
         names: &[&str],
         create: impl FnOnce(Self, Arc<[String]>) -> F,
@@ -217,15 +205,13 @@ impl AutoTopicCreation {
     }
 
     async fn until_arrived(&self, results: &[CreatableTopicResult], deadline: Instant) {
-        if let Some(metadata) = &self.metadata {
-            // The controller's answer can overtake its records. A topic that is deleted at once may never be seen.
-            let arrived = metadata.wait_for(|image| {
-                results
-                    .iter()
-                    .all(|topic| image.topic(&topic.name).is_some())
-            });
-            let _ = timeout_at(deadline, arrived).await;
-        }
+        // The controller's answer can overtake its records. A topic that is deleted at once may never be seen.
+        let arrived = self.metadata.wait_for(|image| {
+            results
+                .iter()
+                .all(|topic| image.topic(&topic.name).is_some())
+        });
+        let _ = timeout_at(deadline, arrived).await;
     }
 
     /// Makes a topic and waits until it is there, or was there already.
@@ -284,10 +270,7 @@ impl AutoTopicCreation {
         let mut entries = given.initial_topics().iter();
         if let Some(mut entry) = entries.find(|entry| entry.name == name).cloned() {
             // An optional entry must not keep a client from its topic for want of brokers.
-            let brokers = self
-                .cluster
-                .as_ref()
-                .and_then(|cluster| cluster.settled(&config));
+            let brokers = self.cluster.settled(&config);
             let brokers = brokers.and_then(|count| i16::try_from(count).ok());
             if let Some(brokers) = brokers.filter(|it| entry.is_optional() && *it < entry.replicas)
             {
@@ -315,10 +298,9 @@ impl AutoTopicCreation {
                 .with_num_partitions(partitions)
                 .with_replication_factor(factor);
         };
-        let factor = match (internal.configured_factor(&self.config), &self.cluster) {
-            (Some(factor), _) => factor,
-            (None, Some(cluster)) => cluster.replication_factor(&self.config).await,
-            (None, None) => 1,
+        let factor = match internal.configured_factor(&self.config) {
+            Some(factor) => factor,
+            None => self.cluster.replication_factor(&self.config).await,
         };
         let topic = match internal.wanted_beyond(&self.config, factor) {
             Some(wanted) => lowered_from(topic, wanted),

@@ -17,18 +17,16 @@ use highwater_client::{Client, ClientConfig};
 use highwater_config::BrokerConfig;
 use highwater_host::{clock, task};
 use highwater_replication::cluster::BrokerRegistration;
-use highwater_storage::BrokerId;
 use kafka_protocol::protocol::{Request, StrBytes};
-use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
+
+use crate::connections::{Connections, Open};
 
 /// Calls in one request. As many again are queued; further callers wait.
 const MAX_CALLS: usize = 2048;
 /// Connections to one broker. Stuck requests time out before they have taken all.
 const MAX_CONNECTIONS: usize = 48;
-/// A link that was unused for so long ends when another begins, since its broker may have left the cluster.
-const MAX_IDLE: Duration = Duration::from_secs(600);
 
 /// How long a request holds back the next: 10 ms, doubled for each that is overdue, up to 640 ms.
 fn hold_time(overdue_requests: usize) -> Duration {
@@ -72,69 +70,38 @@ pub(crate) trait Call: Sized + Send + Sync + 'static {
 type Queued<C> = (C, oneshot::Sender<<C as Call>::Outcome>);
 
 /// The queue for one address. Its task ends when this is dropped and all calls are over.
-struct Link<C: Call> {
-    host: String,
-    port: u16,
-    queue: mpsc::Sender<Queued<C>>,
-    used_at: Instant,
-}
+struct Link<C: Call>(mpsc::Sender<Queued<C>>);
 
 /// The links to all brokers that were called lately.
-pub(crate) struct Links<C: Call> {
-    listener_name: String,
-    client: Arc<ClientConfig>,
-    by_broker: Mutex<BTreeMap<BrokerId, Link<C>>>,
-}
+pub(crate) struct Links<C: Call>(Connections<Link<C>>);
 
 impl<C: Call> Links<C> {
     /// Creates links whose client id is `broker-<node.id>-<purpose>`.
     pub(crate) fn new(config: &BrokerConfig, purpose: &str) -> Self {
-        let client_id = StrBytes::from_string(format!("broker-{}-{purpose}", config.node_id));
-        Self {
-            listener_name: config.inter_broker_listener_name.clone(),
-            client: Arc::new(ClientConfig {
-                client_id,
-                ..config.replica_client()
-            }),
-            by_broker: Mutex::default(),
-        }
+        let client = ClientConfig {
+            client_id: StrBytes::from_string(format!("broker-{}-{purpose}", config.node_id)),
+            ..config.replica_client()
+        };
+        Self(Connections::new(
+            config.inter_broker_listener_name.clone(),
+            client,
+        ))
     }
 
     /// `None` when no response came. Dropping the future withdraws a call that was not sent yet.
     pub(crate) async fn call(&self, broker: &BrokerRegistration, call: C) -> Option<C::Outcome> {
         let (reply, outcome) = oneshot::channel();
-        self.queue(broker)?.send((call, reply)).await.ok()?;
+        self.0.to(broker)?.0.send((call, reply)).await.ok()?;
         outcome.await.ok()
-    }
-
-    fn queue(&self, broker: &BrokerRegistration) -> Option<mpsc::Sender<Queued<C>>> {
-        let address = broker.end_point(&self.listener_name)?;
-        let mut links = self.by_broker.lock();
-        if let Some(link) = links.get_mut(&broker.id)
-            && (&link.host, link.port) == (&address.host, address.port)
-        {
-            link.used_at = clock::now();
-            return Some(link.queue.clone());
-        }
-        links.retain(|_, link| clock::now() < link.used_at + MAX_IDLE);
-        let link = Link::start(address.host.clone(), address.port, Arc::clone(&self.client));
-        let queue = link.queue.clone();
-        links.insert(broker.id, link);
-        Some(queue)
     }
 }
 
-impl<C: Call> Link<C> {
-    fn start(host: String, port: u16, config: Arc<ClientConfig>) -> Self {
+impl<C: Call> Open for Link<C> {
+    fn open(host: &str, port: u16, config: &Arc<ClientConfig>) -> Self {
         let (queue, queued) = mpsc::channel(MAX_CALLS);
-        let clients = (0..MAX_CONNECTIONS).map(|_| Client::new(&*host, port, Arc::clone(&config)));
+        let clients = (0..MAX_CONNECTIONS).map(|_| Client::open(host, port, config));
         task::spawn(run::<C>(queued, clients.collect()));
-        Self {
-            host,
-            port,
-            queue,
-            used_at: clock::now(),
-        }
+        Self(queue)
     }
 }
 

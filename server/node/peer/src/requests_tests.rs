@@ -9,6 +9,7 @@ use highwater_client::ClientConfig;
 use highwater_client::fake_node::{FakeNode, Received};
 use highwater_config::{DynamicConfig, StaticConfig};
 use highwater_controller::{ControllerHandle, ControllerNode};
+use highwater_metadata::MetadataPublisher;
 use highwater_network::NetworkMetrics;
 use highwater_replication::cluster::records::{Endpoint, FeatureRange, TopicRecord};
 use highwater_replication::cluster::registration::{
@@ -109,6 +110,17 @@ fn config() -> Arc<DynamicConfig> {
     Arc::new(DynamicConfig::new(config).unwrap())
 }
 
+/// Creation on a broker whose metadata has these topics by the time that the controller answers.
+fn creation_that_sees(fixture: &Fixture, names: &[&str]) -> AutoTopicCreation {
+    let records = (1..).zip(names).map(|(id, name)| {
+        let (name, topic_id) = ((*name).to_owned(), Uuid::from_u128(100 + id));
+        TopicRecord { name, topic_id }.into()
+    });
+    let (image, _) = (fixture.handle.image().apply(&Vec::from_iter(records), 0, 1)).unwrap();
+    let metadata = MetadataPublisher::new(Arc::new(image), Vec::new());
+    AutoTopicCreation::new(fixture.channel.clone(), config(), Arc::new(metadata))
+}
+
 #[tokio::test]
 async fn topics_on_demand_are_described_by_this_broker() {
     let asked: Arc<Mutex<Option<CreateTopicsRequest>>> = Arc::default();
@@ -132,7 +144,7 @@ async fn topics_on_demand_are_described_by_this_broker() {
         }
     })
     .await;
-    let topics = AutoTopicCreation::new(fixture.channel.clone(), config());
+    let topics = creation_that_sees(&fixture, &["orders", "__consumer_offsets", "there"]);
     topics.ensure("orders").await.unwrap();
     let orders = asked.lock().take().unwrap().topics.remove(0);
     assert_eq!((orders.num_partitions, orders.replication_factor), (3, -1));
@@ -180,7 +192,7 @@ async fn described_topics_are_asked_for_once_and_a_refusal_is_kept() {
             .with_num_partitions(7)
             .with_replication_factor(replicas)
     };
-    let topics = AutoTopicCreation::new(fixture.channel.clone(), config());
+    let topics = creation_that_sees(&fixture, &["made"]);
     let rest = Duration::from_secs(3_600);
     topics.create_described(vec![topic("made", -1), topic("refused", 3)], rest);
     assert!(!topics.is_due("made"));
@@ -205,9 +217,8 @@ async fn all_who_ask_for_a_topic_wait_until_its_records_arrive_but_not_for_ever(
     .await;
     // Connects while the clock still runs.
     let publisher = fixture.handle.publisher();
-    let topics =
-        AutoTopicCreation::new(fixture.channel.clone(), config()).in_cluster(Arc::clone(publisher));
-    let not_waiting = AutoTopicCreation::new(fixture.channel.clone(), config());
+    let topics = AutoTopicCreation::new(fixture.channel.clone(), config(), Arc::clone(publisher));
+    let not_waiting = creation_that_sees(&fixture, &["first", "last"]);
     not_waiting.ensure("first").await.unwrap();
 
     tokio::time::pause();

@@ -3,9 +3,9 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use highwater_console::offsets::error_name;
 use highwater_host::clock;
 use highwater_subjects::{Code, Error, TOPIC};
+use highwater_wire::kafka_names::error_label;
 use hyper::StatusCode;
 use kafka_protocol::ResponseError;
 use tokio::time::{Instant, timeout_at};
@@ -79,7 +79,7 @@ impl Failure {
     /// Fails if the leader has responded with an error code.
     pub(crate) fn check(code: i16) -> Result<(), Self> {
         use ResponseError::*;
-        let cause = || format!("its leader responds with {}", error_name(code));
+        let cause = || format!("its leader responds with {}", error_label(code));
         Err(match ResponseError::try_from_code(code) {
             None => return Ok(()),
             Some(MessageTooLarge | RecordListTooLarge) => Self::Final(ApiError::new(

@@ -78,7 +78,7 @@ impl BoundRegistry {
     /// When an address cannot be bound.
     pub fn bind(config: &DynamicConfig, loopback: Loopback) -> io::Result<Option<Self>> {
         let config = config.current().schema_registry.clone();
-        let sockets = WebSockets::bind_for(REGISTRY_LISTENERS, &config.listeners, loopback)?;
+        let sockets = WebSockets::bind(REGISTRY_LISTENERS, &config.listeners, loopback)?;
         Ok((!config.listeners.is_empty()).then_some(Self { config, sockets }))
     }
 
@@ -86,11 +86,7 @@ impl BoundRegistry {
     ///
     /// # Errors
     /// When the key store or the token file cannot be used, or another process listens on an address by now.
-    pub fn start(
-        self,
-        broker: &Arc<Broker>,
-        console: Option<&Console>,
-    ) -> io::Result<SchemaRegistry> {
+    pub fn start(self, broker: &Arc<Broker>, console: &Console) -> io::Result<SchemaRegistry> {
         let current = broker.config.current();
         let security = self.config.security(&current);
         let security = WebSecurity::load(
@@ -114,10 +110,8 @@ impl BoundRegistry {
             open: (account.memory.limit / MEMORY_PER_SOCKET).min(system::descriptor_limit() / 8),
             served: account.memory.limit / MEMORY_PER_CONNECTION,
         };
-        let server = WebServer::start_kept_alive(self.sockets, api, security, connections)?;
-        if let Some(console) = console {
-            console.show_schemas(Arc::new(console::Shown(Arc::downgrade(&registry))));
-        }
+        let server = WebServer::start(self.sockets, api, security, Some(connections))?;
+        console.show_schemas(Arc::new(console::Shown(Arc::downgrade(&registry))));
         let replaying = task::spawn(async move { registry.replica.run().await });
         let tasks = [replaying, task::spawn(writing)];
         Ok(SchemaRegistry {

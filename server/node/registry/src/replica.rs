@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use highwater_broker::broker::Broker;
+use highwater_client::requests::{EARLIEST, LATEST};
 use highwater_fetched::replay::{Position, Replay, Step};
 use highwater_host::memory::{Account, Count, Tally};
 use highwater_host::{clock, task};
@@ -20,7 +21,7 @@ use crate::failure::{Failure, RETRY_BACKOFF, Result};
 use crate::health::Health;
 use crate::memory::{Overflow, apply, spare};
 use crate::reading::read_changes;
-use crate::topic::{EARLIEST, LATEST, Topic};
+use crate::topic::Topic;
 
 /// How long the fetch waits that watches for other brokers' writes.
 const WATCH_TIME: Duration = Duration::from_secs(10);

@@ -30,50 +30,27 @@ const RETRY_AFTER_SECONDS: &str = "10";
 pub const PARTITIONS_PER_PAGE: usize = 50;
 
 /// Writes all metrics as OpenMetrics text, on a thread that may block.
-type WriteMetrics = Box<dyn FnOnce() -> Result<String, std::fmt::Error> + Send>;
+pub type WriteMetrics = Box<dyn FnOnce() -> Result<String, std::fmt::Error> + Send>;
 
 /// What the pages are made of.
 pub trait Pages: Send + Sync + 'static {
-    /// All metrics as OpenMetrics text; may take a while.
-    fn metrics(&self) -> Result<String, std::fmt::Error>;
-    /// Gathers what has to be asked of other nodes, and returns what writes the metrics in place of
-    /// [`metrics`](Self::metrics).
-    #[doc(hidden)]
-    fn scrape(self: Arc<Self>) -> BoxFuture<'static, WriteMetrics> {
-        let write: WriteMetrics = Box::new(move || self.metrics());
-        Box::pin(std::future::ready(write))
-    }
+    /// Gathers what has to be asked of other nodes, and returns what writes the metrics.
+    fn scrape(self: Arc<Self>) -> BoxFuture<'static, WriteMetrics>;
     /// Whether the process works; if it does not, a restart may help. The text says what is wrong.
     fn health(&self) -> BoxFuture<'_, Result<(), String>>;
     /// Whether clients are served now. The text says why not.
     fn ready(&self) -> Result<(), String>;
     /// Whether the node is ready and has caught up since its start. The text says why not.
-    #[doc(hidden)]
-    fn caught_up(&self) -> Result<(), String> {
-        self.ready()
-    }
-    /// What the node's start waits for, unless it is over. Until then there is no console.
-    #[doc(hidden)]
-    fn starting(&self) -> Option<String> {
-        None
-    }
+    fn caught_up(&self) -> Result<(), String>;
     /// What the console shows now.
     fn console(&self, query: &ConsoleQuery) -> BoxFuture<'_, Rows>;
-    /// What answers the calls that the console's pages make below `/console/`.
-    #[doc(hidden)]
-    fn console_calls(&self) -> Option<Arc<dyn Handler>> {
-        None
-    }
+    /// What answers the calls that the console's pages make below `/console/`. There is no console until the node has
+    /// started; the text says what it waits for.
+    fn console_calls(&self) -> Result<&dyn Handler, String>;
     /// `http.max.response.bytes`.
-    #[doc(hidden)]
-    fn max_response_bytes(&self) -> usize {
-        usize::MAX
-    }
+    fn max_response_bytes(&self) -> usize;
     /// Whether the node's state has left little memory for anything else.
-    #[doc(hidden)]
-    fn is_short_of_memory(&self) -> bool {
-        false
-    }
+    fn is_short_of_memory(&self) -> bool;
 }
 
 /// What a watcher of the console wants to see.
@@ -151,16 +128,14 @@ impl Handler for BrokerSite {
     }
 
     fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
-        // The stored metadata may be long out of date, and ACLs with them.
-        if !self.is_for_programs(request.uri().path())
-            && let Some(reason) = self.pages.starting()
-        {
-            return Box::pin(std::future::ready(status(Err(reason), "")));
-        }
-        if request.uri().path().starts_with("/console/")
-            && let Some(calls) = self.pages.console_calls()
-        {
-            return calls.handle(request);
+        let path = request.uri().path();
+        if !self.is_for_programs(path) {
+            match self.pages.console_calls() {
+                // The stored metadata may be long out of date, and ACLs with them.
+                Err(reason) => return Box::pin(std::future::ready(status(Err(reason), ""))),
+                Ok(calls) if path.starts_with("/console/") => return calls.handle(request),
+                Ok(_) => {}
+            }
         }
         let is_read = request.method() == Method::GET || request.method() == Method::HEAD;
         if !is_read {
@@ -241,38 +216,17 @@ fn status(result: Result<(), String>, fine: &'static str) -> Response<Body> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    /// A node whose page of metrics takes half of the scrapes' budget.
-    struct Large {
-        is_short_of_memory: bool,
-    }
-
-    impl Pages for Large {
-        fn metrics(&self) -> Result<String, std::fmt::Error> {
-            Ok("x".repeat(1 << 20))
-        }
-
-        fn health(&self) -> BoxFuture<'_, Result<(), String>> {
-            Box::pin(async { Ok(()) })
-        }
-
-        fn ready(&self) -> Result<(), String> {
-            Ok(())
-        }
-
-        fn console(&self, _: &ConsoleQuery) -> BoxFuture<'_, Rows> {
-            Box::pin(async { Rows::new() })
-        }
-
-        fn is_short_of_memory(&self) -> bool {
-            self.is_short_of_memory
-        }
-    }
+    use crate::test_pages::TestPages;
 
     #[tokio::test(start_paused = true)]
     async fn a_node_that_is_short_of_memory_holds_one_scrape_at_a_time() {
         for is_short_of_memory in [false, true] {
-            let pages = Arc::new(Large { is_short_of_memory });
+            let pages = Arc::new(TestPages {
+                // Half of the scrapes' budget.
+                metrics: Some("x".repeat(1 << 20)),
+                is_short_of_memory,
+                ..TestPages::default()
+            });
             let writing = Arc::new(Mutex::new(ResponseBudget::new(2 << 20)));
             let scrape = || {
                 let format = ScrapeFormat::of(&hyper::HeaderMap::new());

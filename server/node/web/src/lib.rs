@@ -22,11 +22,13 @@ pub mod rows;
 mod scrape_format;
 mod security;
 mod server;
+#[cfg(test)]
+mod test_pages;
 mod write_deadline;
 
 #[doc(hidden)]
 pub use admission::DISPLACED;
-pub use broker_pages::{BrokerSite, ConsoleQuery, PARTITIONS_PER_PAGE, Pages};
+pub use broker_pages::{BrokerSite, ConsoleQuery, PARTITIONS_PER_PAGE, Pages, WriteMetrics};
 #[doc(hidden)]
 pub use budget::{Reserved, ResponseBudget};
 pub use handler::{Body, Handler, response, text};

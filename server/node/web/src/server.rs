@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use highwater_config::{HTTP_LISTENERS, HttpAddress};
+use highwater_config::HttpAddress;
 use highwater_host::net::{self, BindOptions, BoundSocket, ListeningSocket, Loopback, Stream};
 use highwater_host::task;
 use hyper::body::{Body as _, Incoming};
@@ -17,7 +17,6 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -54,42 +53,37 @@ const CLOSED: &str = "this port has no TLS, so it does not ask for the passwords
     address, or give it a login of its own with http.password or schema.registry.password\n";
 
 /// Addresses that are taken. Who connects is refused until [`WebServer::start`].
-#[derive(Debug, Default)]
-pub struct WebSockets {
-    /// The setting that lists them, for messages.
-    key: &'static str,
-    sockets: Vec<(HttpAddress, Box<dyn BoundSocket>)>,
-}
+pub struct WebSockets(Vec<(String, Listen)>);
+
+/// Begins to queue the connections to one address.
+type Listen = Box<dyn FnOnce() -> io::Result<Box<dyn ListeningSocket>> + Send + Sync>;
 
 impl WebSockets {
-    /// Takes every address.
+    /// Takes every address of the setting `key`.
     ///
     /// # Errors
     /// When one cannot be bound; the text names it.
-    pub fn bind(listeners: &[HttpAddress]) -> io::Result<Self> {
-        Self::bind_on(listeners, Loopback::AsNamed)
-    }
-
-    /// As [`bind`](Self::bind), with a choice of what 127.0.0.1 stands for.
-    #[doc(hidden)]
-    pub fn bind_on(listeners: &[HttpAddress], loopback: Loopback) -> io::Result<Self> {
-        Self::bind_for(HTTP_LISTENERS, listeners, loopback)
-    }
-
-    /// As [`bind_on`](Self::bind_on), for the addresses in the setting `key`.
-    #[doc(hidden)]
-    pub fn bind_for(
+    pub fn bind(
         key: &'static str,
         listeners: &[HttpAddress],
         loopback: Loopback,
     ) -> io::Result<Self> {
         let mut sockets = Vec::new();
         for listener in listeners {
-            let socket = bind(listener, listeners, loopback)
-                .map_err(|error| not_bound(key, listener, &error))?;
-            sockets.push((listener.clone(), socket));
+            let named = listener.clone();
+            let failed = move |error| not_bound(key, &named, &error);
+            let socket = bind(listener, listeners, loopback).map_err(&failed)?;
+            let listen: Listen = Box::new(|| socket.listen(BACKLOG).map_err(failed));
+            sockets.push((listener.host.clone(), listen));
         }
-        Ok(Self { key, sockets })
+        Ok(Self(sockets))
+    }
+}
+
+/// A socket of this machine whose owner needs to know the port before there is a server.
+impl From<Box<dyn ListeningSocket>> for WebSockets {
+    fn from(socket: Box<dyn ListeningSocket>) -> Self {
+        Self(vec![("localhost".to_owned(), Box::new(|| Ok(socket)))])
     }
 }
 
@@ -102,69 +96,18 @@ pub struct WebServer {
 }
 
 impl WebServer {
-    /// Begins to serve on these addresses. Must run inside a tokio runtime.
+    /// Begins to serve on these addresses. `security` must be made of the same setting as `sockets`. With `kept_alive`,
+    /// connections are kept alive and many of them are served at once. Must run inside a tokio runtime.
     ///
     /// # Errors
     /// When another process has begun to listen on one meanwhile; the text names it.
-    pub fn start(sockets: WebSockets, handler: Arc<dyn Handler>) -> io::Result<Self> {
-        Self::start_secured(sockets, handler, WebSecurity::default())
-    }
-
-    /// As [`WebServer::start`], with TLS and a login. `security` must be made of the same `http.listeners` as `sockets`.
-    ///
-    /// # Errors
-    /// As [`WebServer::start`].
-    pub fn start_secured(
+    pub fn start(
         sockets: WebSockets,
         handler: Arc<dyn Handler>,
         security: WebSecurity,
+        kept_alive: Option<ConnectionLimits>,
     ) -> io::Result<Self> {
-        WebServer::new(security, None).listen(sockets, &handler)
-    }
-
-    /// As [`WebServer::start_secured`], but keeps connections alive and serves many of them at once.
-    #[doc(hidden)]
-    pub fn start_kept_alive(
-        sockets: WebSockets,
-        handler: Arc<dyn Handler>,
-        security: WebSecurity,
-        connections: ConnectionLimits,
-    ) -> io::Result<Self> {
-        WebServer::new(security, Some(connections)).listen(sockets, &handler)
-    }
-
-    fn listen(mut self, sockets: WebSockets, handler: &Arc<dyn Handler>) -> io::Result<Self> {
-        for (listener, socket) in sockets.sockets {
-            let socket = socket
-                .listen(BACKLOG)
-                .map_err(|error| not_bound(sockets.key, &listener, &error))?;
-            self.add(socket, &listener.host, Arc::clone(handler))?;
-        }
-        self.tasks.extend(self.security.follow_files());
-        Ok(self)
-    }
-
-    /// Begins to serve on a socket that is bound already. Must run inside a tokio runtime.
-    ///
-    /// # Errors
-    /// When the socket does not report its address.
-    pub fn on_socket(socket: TcpListener, handler: Arc<dyn Handler>) -> io::Result<Self> {
-        Self::on_listening(Box::new(socket), handler)
-    }
-
-    /// As [`on_socket`](Self::on_socket), for a socket of the host.
-    #[doc(hidden)]
-    pub fn on_listening(
-        socket: Box<dyn ListeningSocket>,
-        handler: Arc<dyn Handler>,
-    ) -> io::Result<Self> {
-        let mut server = WebServer::new(WebSecurity::default(), None);
-        server.add(socket, "localhost", handler)?;
-        Ok(server)
-    }
-
-    fn new(security: WebSecurity, kept_alive: Option<ConnectionLimits>) -> Self {
-        WebServer {
+        let mut server = WebServer {
             addresses: Vec::new(),
             tasks: Vec::new(),
             gate: match kept_alive {
@@ -172,7 +115,12 @@ impl WebServer {
                 None => Gate::OneRequest(Admission::new()),
             },
             security: Arc::new(security),
+        };
+        for (host, listen) in sockets.0 {
+            server.add(listen()?, &host, Arc::clone(&handler))?;
         }
+        server.tasks.extend(server.security.follow_files());
+        Ok(server)
     }
 
     fn add(

@@ -13,6 +13,7 @@
 
 mod event;
 pub mod groups;
+pub mod lag;
 mod mask;
 pub mod outages;
 mod recent;

@@ -55,6 +55,19 @@ pub struct TopicOutage {
     pub group: Option<String>,
 }
 
+impl Trouble {
+    /// The trouble of a partition that lacks its leader or a replica.
+    pub fn of(has_leader: bool, in_sync: usize, min_isr: usize) -> Self {
+        if !has_leader {
+            Self::NoLeader
+        } else if in_sync < min_isr {
+            Self::UnderMinIsr
+        } else {
+            Self::UnderReplicated
+        }
+    }
+}
+
 impl Outages {
     pub(crate) fn restrict(&mut self, viewer: &Viewer<'_>) {
         if !viewer.sees(Resource::Cluster) {

@@ -133,6 +133,15 @@ pub fn is_slip(name: &str, other: &str) -> bool {
     }
 }
 
+/// `host:port`, with an IPv6 address in brackets.
+pub fn address(host: &str, port: impl std::fmt::Display) -> String {
+    if host.contains(':') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -47,6 +47,14 @@ pub fn error_name(code: i16) -> Option<String> {
     }
 }
 
+/// Any error code as a page shows it: `NOT_LEADER_OR_FOLLOWER` for 6, `NONE` for 0, and `error -99` for an unknown one.
+pub fn error_label(code: i16) -> String {
+    match code {
+        0 => "NONE".to_owned(),
+        code => error_name(code).unwrap_or_else(|| format!("error {code}")),
+    }
+}
+
 /// An error code for a message: kafka-protocol's name for it, Kafka's sentence if it is too new for that crate, or else the
 /// number.
 pub fn error_text(code: i16) -> String {
@@ -59,6 +67,14 @@ pub fn error_text(code: i16) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_code_has_a_label() {
+        assert_eq!(error_label(6), "NOT_LEADER_OR_FOLLOWER");
+        assert_eq!(error_label(19), "NOT_ENOUGH_REPLICAS");
+        assert_eq!(error_label(0), "NONE");
+        assert_eq!(error_label(-99), "error -99");
+    }
 
     #[test]
     fn errors_have_kafkas_names() {

@@ -3,11 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::mpsc;
 
-use highwater::broker::BrokerPages;
-use highwater::web::{BrokerSite, WebServer};
+use highwater::web::{BrokerSite, WebSecurity, WebServer};
+use highwater_assembly::BrokerPages;
 use test_kit::http::HttpClient;
 use test_kit::wait::PATIENCE;
-use tokio::net::TcpListener;
 
 use super::*;
 use crate::runtime::{BLOCKING_THREADS, TestRuntime};
@@ -21,10 +20,13 @@ fn with_port(runtime: &TestRuntime, test: impl FnOnce(SocketAddr)) {
     node.create_topic("t", 1, &[]);
     assert_eq!(node.append("t", &zeros(Compression::None, 1)), 0);
     let broker = Arc::clone(node.broker());
-    let opening = runtime.handle.spawn(async {
-        let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let pages = BrokerPages::new(broker);
-        WebServer::on_socket(socket, BrokerSite::new(Arc::new(pages))).unwrap()
+    let opening = runtime.handle.spawn(async move {
+        let socket = highwater_host::net::listen_on_loopback(0).unwrap();
+        let pages = BrokerPages::new(&broker.config);
+        pages.show(&broker);
+        pages.on_ports_open();
+        let site = BrokerSite::new(Arc::new(pages));
+        WebServer::start(socket.into(), site, WebSecurity::default(), None).unwrap()
     });
     let server = runtime.join("the HTTP port is open", opening);
     test(server.addresses()[0]);

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use highwater_client::Client;
 use highwater_client::requests::{self, ElectionType, NewTopic};
-use highwater_console::offsets::error_name;
 use highwater_replication::cluster::ResourceType;
+use highwater_wire::kafka_names::error_label;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::BrokerId;
 use kafka_protocol::protocol::StrBytes;
@@ -23,9 +23,9 @@ fn check(code: i16, message: Option<&StrBytes>) -> Result<(), String> {
     match (code, message) {
         (0, _) => Ok(()),
         (code, Some(message)) if !message.is_empty() => {
-            Err(format!("{}: {}", error_name(code), message.as_str()))
+            Err(format!("{}: {}", error_label(code), message.as_str()))
         }
-        (code, _) => Err(error_name(code)),
+        (code, _) => Err(error_label(code)),
     }
 }
 

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use highwater_client::requests::{self, FETCH_BY_NAME};
-use highwater_console::offsets::error_name;
 use highwater_storage::record_batch::Batches;
+use highwater_wire::kafka_names::error_label;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::offset_for_leader_epoch_request::{
@@ -162,6 +162,6 @@ fn refusal(broker: i32, code: i16) -> Result<Answer, String> {
     if code == ResponseError::FencedLeaderEpoch.code() {
         Ok(Answer::Fenced { broker })
     } else {
-        Err(error_name(code))
+        Err(error_label(code))
     }
 }

@@ -31,7 +31,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use highwater_host::{net, task};
 use highwater_test_cluster::Cluster;
-use highwater_web::WebServer;
+use highwater_web::{WebSecurity, WebServer};
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
@@ -77,7 +77,8 @@ impl Playground {
         let token = Uuid::new_v4().simple().to_string();
         let url = format!("http://127.0.0.1:{first_port}/?token={token}");
         let site = PlaygroundSite::new(Arc::clone(&world), Gate::new(token, first_port));
-        let web = WebServer::on_listening(net::listen_on_loopback(first_port)?, Arc::new(site))?;
+        let sockets = net::listen_on_loopback(first_port)?.into();
+        let web = WebServer::start(sockets, Arc::new(site), WebSecurity::default(), None)?;
 
         let of_logs = Arc::clone(&world);
         task::spawn(async move {

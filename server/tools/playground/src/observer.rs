@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_console::offsets;
+use highwater_client::requests::FETCH_BY_NAME;
+use highwater_peer::offsets;
 use tokio::time::{sleep, timeout};
 
 use crate::plan::{BROKERS, CONTROLLER};
@@ -71,7 +72,12 @@ async fn broker(world: &Arc<World>, id: i32, topic: &str) -> BrokerView {
         let partitions = vec![(Arc::from(topic), 0)];
         let asked = async {
             let belief = admin::belief(client, topic).await;
-            let offsets = offsets::of_replicas(client, &partitions).await;
+            let list = |request| async move { client.call(&request).await };
+            let fetch = |request| async move {
+                let fetched = client.call_within(FETCH_BY_NAME..=FETCH_BY_NAME, |_| request);
+                Ok(fetched.await?.1)
+            };
+            let offsets = offsets::of_replicas(&partitions, list, fetch).await;
             (belief, offsets)
         };
         if let Ok((belief, offsets)) = timeout(TIMEOUT, asked).await {

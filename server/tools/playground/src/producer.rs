@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_client::{Client, ClientConfig, ClientError, Connection, requests};
-use highwater_console::offsets::error_name;
 use highwater_host::clock;
 use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_wire::kafka_names::error_label;
 use kafka_protocol::messages::ProduceRequest;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
@@ -133,7 +133,7 @@ pub(crate) async fn produce(
                 Some(partition) if partition.error_code == 0 => {
                     Outcome::Acknowledged(partition.base_offset)
                 }
-                Some(partition) => Outcome::Refused(error_name(partition.error_code)),
+                Some(partition) => Outcome::Refused(error_label(partition.error_code)),
                 None => Outcome::Failed("empty response".to_owned()),
             }
         }

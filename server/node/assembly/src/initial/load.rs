@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use futures_util::future::try_join_all;
 use highwater_broker::broker::{Broker, NotCreated, OwnClient, create_topics};
+use highwater_client::requests::LATEST;
 use highwater_client::requests::{alter_configs, altered_resource};
 use highwater_config::{INITIAL_RECORDS, InitialTopic};
 use highwater_host::task::spawn_blocking;
@@ -21,7 +22,7 @@ use highwater_wire::kafka_names::error_text;
 use tokio::time::timeout;
 
 use super::file::{RETENTION, RecordFile, Summary};
-use super::partition::{LATEST, Partition, Patience, Unavailable};
+use super::partition::{Partition, Patience, Unavailable};
 use super::progress::{Diverged, Progress};
 
 /// How much of a file is in memory at a time.

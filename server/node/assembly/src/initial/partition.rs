@@ -3,32 +3,25 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail};
-use highwater_broker::broker::{Broker, OwnClient};
+use highwater_broker::broker::{Broker, NoResponse, OwnClient, PartitionLeader, leader_of};
+use highwater_client::requests::EARLIEST;
 use highwater_fetched::FetchedBatches;
-use highwater_fetched::replay::BY_TOPIC_ID;
 use highwater_host::clock;
 use highwater_json_lines::Entry;
-use highwater_records::api::produce::conditional::{self, CONFLICT, Condition};
-use highwater_replication::cluster::{ClusterImage, TopicImage};
+use highwater_records::api::produce::conditional::CONFLICT;
+use highwater_replication::cluster::TopicImage;
 use highwater_storage::record_batch::{Keep, RecordBatchBuilder, RecordReader};
-use highwater_storage::{BrokerId, LeaderEpoch};
 use highwater_wire::kafka_names::error_text;
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, TopicName};
-use kafka_protocol::protocol::Request;
 use tokio::time::{Instant, sleep};
 
 use super::file::append;
 use super::progress::Progress;
 
-pub(super) const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
-const LIST_OFFSETS_VERSION: i16 = 7;
+const READ_UNCOMMITTED: i8 = 0;
 const BATCH_BYTES: usize = 512 << 10;
-const COMMIT_TIMEOUT_MS: i32 = 20_000;
 const MIN_BACKOFF: Duration = Duration::from_millis(1);
 const MAX_BACKOFF: Duration = Duration::from_millis(200);
 
@@ -36,6 +29,17 @@ const MAX_BACKOFF: Duration = Duration::from_millis(200);
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct Unavailable(pub(super) String);
+
+impl From<NoResponse> for Unavailable {
+    fn from(cause: NoResponse) -> Self {
+        Self(match cause {
+            NoResponse::NoLeader => "the partition has no leader".to_owned(),
+            NoResponse::Replaced(id) => format!("broker {id}: it is no longer the leader"),
+            NoResponse::Failed(id, error) => format!("broker {id}: {error}"),
+            NoResponse::Empty => "a response was empty".to_owned(),
+        })
+    }
+}
 
 /// For how long a step of a load is tried again.
 pub(super) struct Patience {
@@ -77,7 +81,7 @@ pub(super) struct Partition<'a> {
     pub(super) index: i32,
 }
 
-impl Partition<'_> {
+impl<'a> Partition<'a> {
     /// Returns when the log has all pending records, whichever broker has appended them.
     pub(super) async fn write(
         self,
@@ -131,23 +135,10 @@ impl Partition<'_> {
             append(&mut batch, entry, now_ms);
         }
         let count = batch.records_count();
-        let condition = Condition {
-            offset: progress.offset,
-            leader_epoch: self.leader(&self.broker.image())?.1,
-            writer: self.broker.controller.broker_id(),
-            turn_ms: 0,
-        };
-        let partition = PartitionProduceData::default()
-            .with_index(self.index)
-            .with_records(Some(batch.build()?));
-        let topic = TopicProduceData::default()
-            .with_topic_id(self.topic.id.0)
-            .with_partition_data(vec![partition]);
-        let request = conditional::request(&condition)
-            .with_timeout_ms(COMMIT_TIMEOUT_MS)
-            .with_topic_data(vec![topic]);
-        let answer =
-            first(first(self.call(BY_TOPIC_ID, request).await?.responses)?.partition_responses)?;
+        let appended = self
+            .leader()?
+            .append_at(progress.offset, batch.build()?, Duration::ZERO);
+        let answer = appended.await.map_err(Unavailable::from)?;
         if answer.error_code == CONFLICT.code() {
             return Ok(false);
         }
@@ -172,13 +163,10 @@ impl Partition<'_> {
         let topic = FetchTopic::default()
             .with_topic_id(self.topic.id.0)
             .with_partitions(vec![partition]);
-        let response = self
-            .call(
-                BY_TOPIC_ID,
-                FetchRequest::default().with_topics(vec![topic]),
-            )
-            .await?;
-        let data = first(first(response.responses)?.partitions)?;
+        let fetched = self
+            .leader()?
+            .fetch(FetchRequest::default().with_topics(vec![topic]));
+        let data = fetched.await.map_err(Unavailable::from)?;
         if data.error_code == ResponseError::OffsetOutOfRange.code() {
             progress.on_gap_until(self.offset(EARLIEST).await?)?;
             return Ok(progress.offset > from);
@@ -202,43 +190,21 @@ impl Partition<'_> {
     }
 
     pub(super) async fn offset(self, timestamp: i64) -> Result<i64> {
-        let partition = ListOffsetsPartition::default()
-            .with_partition_index(self.index)
-            .with_timestamp(timestamp);
-        let topic = ListOffsetsTopic::default()
-            .with_name(TopicName(self.topic.name.to_string().into()))
-            .with_partitions(vec![partition]);
-        let request = ListOffsetsRequest::default()
-            .with_replica_id((-1).into())
-            .with_topics(vec![topic]);
-        let answer =
-            first(first(self.call(LIST_OFFSETS_VERSION, request).await?.topics)?.partitions)?;
+        let listed = self.leader()?.list_offset(timestamp, READ_UNCOMMITTED);
+        let answer = listed.await.map_err(Unavailable::from)?;
         check(answer.error_code).map(|()| answer.offset)
     }
 
-    fn leader(self, image: &ClusterImage) -> Result<(BrokerId, LeaderEpoch)> {
-        let topic = image
-            .topic(&self.topic.name)
-            .filter(|it| it.id == self.topic.id);
-        let partition = topic
-            .and_then(|it| it.partition(self.index))
+    fn leader(self) -> Result<PartitionLeader<'a>> {
+        let leader = leader_of(&self.broker.image(), &self.topic.name, self.index)
+            .filter(|it| it.topic_id == self.topic.id)
             .context("the topic has been deleted")?;
-        let leader = partition
-            .leader
-            .ok_or_else(|| Unavailable("the partition has no leader".into()))?;
-        Ok((leader, partition.leader_epoch))
-    }
-
-    /// Stops waiting for a leader that has been replaced, which may never answer.
-    async fn call<R: Request>(self, version: i16, request: R) -> Result<R::Response> {
-        let leader @ (id, _) = self.leader(&self.broker.image())?;
-        let metadata = self.broker.controller.publisher();
-        let answer = tokio::select! {
-            biased;
-            answer = Box::pin(self.client.call(id, version, request)) => answer,
-            _ = metadata.wait_for(|image| self.leader(image).ok() != Some(leader)) => Err("it is no longer the leader".to_owned()),
-        };
-        Ok(answer.map_err(|error| Unavailable(format!("broker {id}: {error}")))?)
+        Ok(PartitionLeader {
+            client: self.client,
+            topic: &self.topic.name,
+            index: self.index,
+            leader,
+        })
     }
 }
 
@@ -269,11 +235,4 @@ fn check(code: i16) -> Result<()> {
         }
         Some(_) => Err(anyhow!(error_text(code))),
     }
-}
-
-fn first<T>(entries: Vec<T>) -> Result<T, Unavailable> {
-    entries
-        .into_iter()
-        .next()
-        .ok_or_else(|| Unavailable("a response was empty".into()))
 }

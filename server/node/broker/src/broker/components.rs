@@ -55,10 +55,12 @@ pub(super) fn components(
     let memory_bytes = memory.limit;
     let budget = |budget| config.static_config().budget(budget, memory_bytes);
     let bound = |budget, eighths| config.static_config().bound(budget, eighths);
-    let fetch_sessions =
-        FetchSessionCache::new(fetch_session_slots.unwrap_or(0), FETCH_SESSION_EVICTION_MS)
-            .within(budget(Budget::FETCH_SESSIONS))
-            .beside(memory);
+    let fetch_sessions = FetchSessionCache::new(
+        fetch_session_slots.unwrap_or(0),
+        FETCH_SESSION_EVICTION_MS,
+        budget(Budget::FETCH_SESSIONS),
+        Arc::clone(memory),
+    );
     // A follower may exceed the budget a little, so that it forgets nobody whom its leader knows.
     let eighths: fn(Growth) -> usize = |growth| match growth {
         Growth::New => 8,
@@ -93,8 +95,7 @@ pub(super) fn components(
         Arc::clone(&replicas),
         Arc::clone(&transactions),
     ));
-    let auto_topics =
-        AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config)).in_cluster(metadata());
+    let auto_topics = AutoTopicCreation::new(forwarding.clone(), Arc::clone(&config), metadata());
     let (refusals, stop) = (Refusals::default(), StopFlag::default());
     let share_coordinator = ShareCoordinator::new(current.share.coordinator, Arc::clone(&replicas));
     let persister = Arc::new(SharePersister::new(
@@ -206,7 +207,7 @@ pub(super) fn components(
         memory: MemoryPart {
             coordinators,
             decoders: budget(Budget::DECOMPRESSION),
-            console: Default::default(),
+            http: Default::default(),
             schemas: Default::default(),
         },
     };

@@ -24,13 +24,7 @@ impl BoundListeners {
     ///
     /// # Errors
     /// When one cannot be bound; the text names it.
-    pub fn bind(config: &BrokerConfig) -> Result<Self, BindError> {
-        Self::bind_on(config, Loopback::AsNamed)
-    }
-
-    /// As [`bind`](Self::bind), with a choice of what 127.0.0.1 stands for.
-    #[doc(hidden)]
-    pub fn bind_on(config: &BrokerConfig, loopback: Loopback) -> Result<Self, BindError> {
+    pub fn bind(config: &BrokerConfig, loopback: Loopback) -> Result<Self, BindError> {
         let metrics = Arc::new(NetworkMetrics::default());
         let server = SocketServer::bind_on(
             loopback,

@@ -199,16 +199,18 @@ fn peers(broker: &Arc<Broker>, config: &BrokerConfig) -> Peers {
     let metadata = controller.clone();
     let failovers = Arc::clone(&broker.parts.cluster.failovers);
     let replicas = Arc::downgrade(&broker.replicas);
-    let endpoints = PeerEndpoints::new(
-        controller.broker_id(),
-        config.inter_broker_listener_name.clone(),
-        config.replica_client(),
-        move || metadata.image(),
-    )
-    .reporting(move |leader, is_answering| failovers.on_contact(leader, is_answering))
-    .telling(move || {
-        (replicas.upgrade()).map_or_else(Shortages::default, |replicas| replicas.shortages())
-    });
+    let endpoints = PeerEndpoints {
+        replica: controller.broker_id(),
+        listener_name: config.inter_broker_listener_name.clone(),
+        client: config.replica_client(),
+        image: Arc::new(move || metadata.image()),
+        on_contact: Arc::new(move |leader, is_answering| {
+            failovers.on_contact(leader, is_answering)
+        }),
+        shortages: Arc::new(move || {
+            (replicas.upgrade()).map_or_else(Shortages::default, |replicas| replicas.shortages())
+        }),
+    };
     let timeout_ms = config.controller_socket_timeout_ms.unsigned_abs();
     let request_timeout = Duration::from_millis(timeout_ms.into());
     let channel = broker

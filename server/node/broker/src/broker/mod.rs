@@ -9,7 +9,7 @@ mod membership;
 mod memory_watch;
 mod metadata_source;
 mod own_client;
-mod pages;
+mod partition_leader;
 mod running;
 mod session;
 mod start;
@@ -22,7 +22,7 @@ pub use initial_topics::{NotCreated, create_topics};
 pub use listeners::BoundListeners;
 #[doc(hidden)]
 pub use own_client::OwnClient;
-pub use pages::BrokerPages;
+pub use partition_leader::{NoResponse, PartitionLeader, leader_of};
 pub use running::RunningBroker;
 pub use start_error::StartError;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use highwater_client::ClientConfig;
-use highwater_console::Peers;
-use highwater_network::{Listener, ListenerKind, RequestContext};
+use highwater_network::RequestContext;
+use highwater_peer::connections::Connections;
 use highwater_peer::controller_channel::LocalController;
 use highwater_storage::BrokerId;
 use kafka_protocol::protocol::Request;
@@ -13,11 +13,11 @@ use crate::node::Broker;
 
 /// Reaches its own broker without a connection, and the others on their inter-broker listeners.
 pub struct OwnClient {
-    broker: Arc<Broker>,
+    pub(super) broker: Arc<Broker>,
     /// Describes a request of this node to itself.
     pub ctx: RequestContext,
     local: LocalController,
-    peers: Peers,
+    peers: Connections,
 }
 
 impl OwnClient {
@@ -31,19 +31,11 @@ impl OwnClient {
         };
         let local = LocalController::new(Arc::clone(&broker.network_metrics));
         local.open(broker);
-        let mut ctx = local.context();
-        ctx.client_id = Some(client.client_id.clone());
-        ctx.listener = Arc::new(Listener {
-            name: listener_name.clone(),
-            kind: ListenerKind::Broker,
-            advertised_host: ctx.listener.advertised_host.clone(),
-            ..*ctx.listener
-        });
         Self {
             broker: Arc::clone(broker),
-            ctx,
+            ctx: local.context_on(listener_name.clone(), client.client_id.clone()),
             local,
-            peers: Peers::new(listener_name.clone(), client),
+            peers: Connections::new(listener_name.clone(), client),
         }
     }
 
@@ -58,7 +50,7 @@ impl OwnClient {
             let answer = self.local.call_as(self.ctx.clone(), version, &request);
             return answer.await.map_err(|error| error.to_string());
         }
-        let client = self.peers.client(&self.broker.image(), to);
+        let client = (self.broker.image().broker(to)).and_then(|it| self.peers.to(it));
         let client = client.ok_or("it has no inter-broker listener")?;
         let answer = client.call_within(version..=version, |_| request).await;
         let (_, response) = answer.map_err(|error| error.to_string())?;

@@ -41,33 +41,13 @@ impl RunningBroker {
     /// Starts a node on its listeners and data directories, and waits until it serves: a broker until the controllers have let it in.
     /// Blocks on the disk and must run inside a tokio runtime, on a thread that may block.
     ///
-    /// # Errors
-    /// When the node would be more open than its settings ask, the data or the metadata cannot be used, or the
-    /// controllers do not let the broker in.
-    pub async fn start(
-        listeners: BoundListeners,
-        log_dirs: LogDirs,
-        config: Arc<DynamicConfig>,
-    ) -> Result<Self, StartError> {
-        Self::start_unless(listeners, log_dirs, config, std::future::pending()).await
-    }
-
-    /// As [`start`](Self::start), but stops in order if `cancelled` completes while the broker waits for the controllers.
+    /// `on_built` is shown the node before it waits for any other. If `cancelled` completes while the broker waits for the
+    /// controllers, it stops in order.
     ///
     /// # Errors
-    /// Those of [`start`](Self::start), and [`LifecycleEnded::Stopping`] when it was cancelled.
-    pub async fn start_unless(
-        listeners: BoundListeners,
-        log_dirs: LogDirs,
-        config: Arc<DynamicConfig>,
-        cancelled: impl Future<Output = ()>,
-    ) -> Result<Self, StartError> {
-        Self::start_announced(listeners, log_dirs, config, cancelled, |_| {}).await
-    }
-
-    /// As [`start_unless`](Self::start_unless), and shows `on_built` the node before it waits for any other.
-    #[doc(hidden)]
-    pub async fn start_announced(
+    /// When the node would be more open than its settings ask, the data or the metadata cannot be used, or the
+    /// controllers do not let the broker in. [`LifecycleEnded::Stopping`] when it was cancelled.
+    pub async fn start(
         listeners: BoundListeners,
         log_dirs: LogDirs,
         config: Arc<DynamicConfig>,

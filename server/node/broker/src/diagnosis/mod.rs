@@ -1,6 +1,7 @@
 //! Gathers this broker's report for `highwater doctor` and the console.
 
 mod groups;
+mod outages;
 mod reasons;
 pub(crate) mod replicas;
 mod topics;
@@ -32,8 +33,7 @@ impl<'a> Reporter<'a> {
     /// What the caller in `ctx` may see of the recent events and the present state.
     pub(crate) async fn report(&self, ctx: &RequestContext, query: &Query) -> Report {
         let broker = self.0;
-        let outages =
-            highwater_console::outages(&broker.controller, &broker.config.current(), query);
+        let outages = outages::report(&broker.controller, &broker.config.current(), query);
         let mut report = match query.only_outages_of {
             Some(_) => Report::default(),
             None => self.of_clients(query).await,

@@ -27,6 +27,8 @@ mod transactions;
 use std::fmt;
 use std::sync::Arc;
 
+use highwater_peer::connections::Connections;
+use highwater_web::WriteMetrics;
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, text};
@@ -41,34 +43,20 @@ pub use self::schema_registry::SchemaRegistryMetrics;
 use self::families::Families;
 use self::lag::Lags;
 use self::recent::History;
-use crate::console::Peers;
 use crate::node::{Broker, Stage};
 
-/// What a broker counts; it is read when the registry is encoded. Encoding asks no other broker, so it has the lag of
-/// consumers only in the partitions that this one leads, and none of share groups.
-pub fn registry(broker: Arc<Broker>) -> Registry {
-    let metrics = Some(Metrics::new(broker));
-    Scrape {
-        metrics,
-        lags: None,
-    }
-    .registry()
-}
-
-/// Writes the page of one scrape, on a thread that may block.
-pub(crate) type WriteMetrics = Box<dyn FnOnce() -> Result<String, fmt::Error> + Send>;
-
-pub(crate) struct Metrics {
+/// What a broker counts.
+pub struct Metrics {
     broker: Arc<Broker>,
     /// The runtime that serves the node's requests.
     runtime: Option<Handle>,
     history: Mutex<History>,
-    leaders: Peers,
+    leaders: Connections,
 }
 
 impl Metrics {
     /// The threads that it reports on are those of the runtime in which it is called.
-    pub(crate) fn new(broker: Arc<Broker>) -> Arc<Self> {
+    pub fn new(broker: Arc<Broker>) -> Arc<Self> {
         if broker.metrics_config.has_confluent_names {
             broker.network_metrics.begin_timing_stages();
         }
@@ -81,9 +69,15 @@ impl Metrics {
     }
 
     /// Asks other brokers what the lag of groups needs, and returns what writes the page.
-    pub(crate) async fn scrape(self: Arc<Self>) -> WriteMetrics {
+    pub async fn scrape(self: Arc<Self>) -> WriteMetrics {
         match Lags::of_cluster(&self.broker, &self.leaders).await {
-            Ok(lags) => Box::new(move || self.page(Some(lags))),
+            Ok(lags) => Box::new(|| {
+                Scrape {
+                    metrics: Some(self),
+                    lags: Some(lags),
+                }
+                .page()
+            }),
             Err(error) => {
                 tracing::error!(%error, "reading the groups' offsets for the consumer lag metrics failed");
                 Box::new(|| Err(fmt::Error))
@@ -91,15 +85,19 @@ impl Metrics {
         }
     }
 
-    /// All metrics as OpenMetrics text. Without `lags`, as for [`registry`].
-    pub(crate) fn page(self: &Arc<Self>, lags: Option<Lags>) -> Result<String, fmt::Error> {
-        let metrics = Some(Arc::clone(self));
-        Scrape { metrics, lags }.page()
+    /// All metrics as OpenMetrics text. It asks no other broker, so it has the lag of consumers only in the partitions
+    /// that this one leads, and none of share groups.
+    pub fn page(self: Arc<Self>) -> Result<String, fmt::Error> {
+        Scrape {
+            metrics: Some(self),
+            lags: None,
+        }
+        .page()
     }
 }
 
 /// The metrics of the process alone, while it has no node.
-pub(crate) fn page_of_process() -> Result<String, fmt::Error> {
+pub fn page_of_process() -> Result<String, fmt::Error> {
     Scrape::default().page()
 }
 
@@ -111,15 +109,10 @@ struct Scrape {
 
 impl Scrape {
     fn page(self) -> Result<String, fmt::Error> {
-        let mut page = String::new();
-        text::encode(&mut page, &self.registry())?;
-        Ok(page)
-    }
-
-    fn registry(self) -> Registry {
-        let mut registry = Registry::default();
+        let (mut page, mut registry) = (String::new(), Registry::default());
         registry.register_collector(Box::new(self));
-        registry
+        text::encode(&mut page, &registry)?;
+        Ok(page)
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) fn encode(
     let (image, id) = (broker.image(), broker.controller.broker_id());
     let listener = &broker.config.current().inter_broker_listener_name;
     if let Some(end_point) = image.broker(id).and_then(|own| own.end_point(listener)) {
-        let address = highwater_console::address(&end_point.host, end_point.port);
+        let address = highwater_diagnosis::text::address(&end_point.host, end_point.port);
         let labels = [("id", &*id.to_string()), ("address", &address)];
         families.info(
             "kafka_broker",

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use highwater_config::Budget;
-use highwater_host::memory::{Account, Bound, Usage};
+use highwater_host::memory::{Account, Bound, Growth, Usage};
 use highwater_storage::record_batch::decoder_memory;
 use highwater_web::ResponseBudget;
 
@@ -14,8 +14,8 @@ pub(crate) struct MemoryPart {
     pub(crate) coordinators: Account,
     /// `decompression.max.bytes`.
     pub(crate) decoders: usize,
-    /// There once the node has a console.
-    pub(crate) console: OnceLock<ResponseBudget>,
+    /// `http.max.response.bytes`. There once the node has its pages.
+    pub(crate) http: OnceLock<ResponseBudget>,
     /// There once the node has a schema registry.
     pub(crate) schemas: OnceLock<Account>,
 }
@@ -28,8 +28,18 @@ impl Broker {
         self.parts.memory.schemas.get_or_init(open)
     }
 
+    /// Counts the responses of the HTTP port among this node's budgets. Only the first call counts.
+    pub fn count_http_responses(&self, budget: &ResponseBudget) {
+        self.parts.memory.http.get_or_init(|| budget.clone());
+    }
+
+    /// Whether the node's state has left little memory for anything else.
+    pub fn is_short_of_memory(&self) -> bool {
+        !self.parts.records.memory.has_room(0, Growth::Minor)
+    }
+
     /// The figure of the process, and the budgets of what stays until it expires or is deleted.
-    pub(crate) fn state_usage(&self) -> Vec<Usage> {
+    pub fn state_usage(&self) -> Vec<Usage> {
         let parts = &self.parts;
         let kinds = [
             parts.memory.coordinators.usage(),
@@ -49,7 +59,7 @@ impl Broker {
     }
 
     /// The budgets of requests and responses. Under load they fill and empty all the time.
-    pub(crate) fn request_usage(&self) -> Vec<Usage> {
+    pub fn request_usage(&self) -> Vec<Usage> {
         let of = |budget: Budget, used, limit| Usage {
             budget: budget.key,
             used,
@@ -58,7 +68,7 @@ impl Broker {
         let part = &self.parts.memory;
         let mut all = Vec::from_iter(self.network_metrics.memory_usage());
         all.push(of(Budget::DECOMPRESSION, decoder_memory(), part.decoders));
-        all.extend((part.console.get()).map(|it| of(Budget::HTTP, it.used(), it.limit())));
+        all.extend((part.http.get()).map(|it| of(Budget::HTTP, it.used(), it.limit())));
         all
     }
 }

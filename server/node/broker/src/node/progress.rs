@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use highwater_controller::{CommitError, ControllerError, Decision};
 use highwater_replication::cluster::catch_up::CatchUp;
 use parking_lot::Mutex;
 
@@ -46,7 +47,7 @@ impl Broker {
     }
 
     /// What the node's start waits for, unless it is over.
-    pub(crate) fn start_waits_for(&self) -> Option<&'static str> {
+    pub fn start_waits_for(&self) -> Option<&'static str> {
         let has_controller = self.controller.active_controller().borrow().is_some();
         Some(match self.stage() {
             Stage::Running => return None,
@@ -61,8 +62,18 @@ impl Broker {
         })
     }
 
+    /// On the active controller, checks that the controller answers and that its log can be written. Other nodes are
+    /// healthy without a controller, because restarting them would not give the cluster one. Offline partitions do not
+    /// count: a restart would take the others down with them.
+    pub async fn health(&self) -> Result<(), String> {
+        match self.controller.commit(|_, _| Decision::unchanged(())).await {
+            Ok(()) | Err(CommitError::Refused(ControllerError::NotController { .. })) => Ok(()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
     /// Whether a node that is running counts again, as a voter and as a replica. The text says why not.
-    pub(crate) fn caught_up(&self) -> Result<(), String> {
+    pub fn caught_up(&self) -> Result<(), String> {
         let (roles, quorum) = (self.config.current().quorum.roles, self.controller.quorum());
         let has_vote = self
             .progress

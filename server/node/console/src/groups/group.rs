@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use highwater_cluster::ClusterImage;
+use highwater_diagnosis::lag;
+use highwater_peer::offsets::TopicPartitions;
 use highwater_storage::BrokerId;
+use highwater_wire::kafka_names::error_label;
 use highwater_wire::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup;
 use highwater_wire::messages::streams_group_describe_response::{
     DescribedGroup as DescribedStreamsGroup, Subtopology,
@@ -19,8 +22,7 @@ use kafka_protocol::messages::share_group_describe_response::DescribedGroup as D
 use serde_json::{Value, json};
 
 use super::streams;
-use crate::lag;
-use crate::offsets::{self, Offsets, TopicPartitions, error_name};
+use crate::offsets::{self, Offsets};
 
 /// Partitions of a group that a list shows, those with the most lag.
 const MAX_PARTITIONS: usize = 20;
@@ -78,7 +80,7 @@ pub(super) struct Member {
 fn state(error_code: i16, state: &str) -> String {
     match error_code {
         0 => state.to_owned(),
-        code => error_name(code),
+        code => error_label(code),
     }
 }
 

@@ -12,6 +12,7 @@ use highwater_authorizer::Resource;
 use highwater_client::requests::{EARLIEST, LATEST};
 use highwater_cluster::image::STREAMS_VERSION_FEATURE;
 use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
+use highwater_peer::offsets::TopicPartitions;
 use highwater_storage::BrokerId;
 use highwater_web::PARTITIONS_PER_PAGE;
 use highwater_web::rows::Rows;
@@ -34,7 +35,7 @@ use crate::caller::Caller;
 use crate::calls::Named;
 use crate::failure::{Failure, Result, check, only};
 use crate::metadata::{page_of, paged};
-use crate::offsets::{self, TopicPartitions};
+use crate::offsets;
 
 /// For how many partitions of all groups one call asks for the log's start and end.
 const MAX_ENDS: usize = 20_000;

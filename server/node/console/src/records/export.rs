@@ -105,7 +105,7 @@ async fn ranges(caller: &Caller<'_>, wanted: &Wanted) -> Result<BTreeMap<i32, Ra
         cursors,
         ..
     } = wanted;
-    let located = offsets::locate_from(caller, topic, *partition, position, cursors).await?;
+    let located = offsets::locate(caller, topic, *partition, position, cursors).await?;
     let ranges = located.into_iter().map(|(partition, located)| {
         let located = located.map_err(|it| about(partition, it))?;
         Ok((partition, located.offset..located.readable.end))

@@ -119,7 +119,7 @@ pub(crate) async fn page(caller: &Caller<'_>, wanted: Wanted) -> Result {
         Start::Newest | Start::Tail => (Direction::Backward, Position::Latest),
         Start::From(position) => (Direction::Forward, position),
     };
-    let mut located = offsets::locate_from(
+    let mut located = offsets::locate(
         caller,
         &wanted.topic,
         wanted.partition,
@@ -267,6 +267,7 @@ async fn one<T: Send + 'static>(
             &address.topic,
             Some(address.partition),
             Position::Latest,
+            &BTreeMap::new(),
         )
         .await?,
     )?;

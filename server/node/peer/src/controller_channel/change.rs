@@ -80,8 +80,7 @@ impl ControllerChannel {
         metadata: Option<&ControllerHandle>,
     ) -> Result<Option<EnvelopeResponse>, ChannelError> {
         let attempt = |node| self.attempt_change(node, envelope, needs_judge, metadata);
-        self.repeat(EnvelopeRequest::NAME, self.timeout, attempt)
-            .await
+        self.repeat(EnvelopeRequest::NAME, attempt).await
     }
 
     async fn attempt_change(

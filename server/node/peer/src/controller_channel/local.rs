@@ -82,7 +82,8 @@ impl LocalController {
 
     /// Serves a request in its highest version.
     pub(super) async fn call<R: Request>(&self, request: &R) -> Result<R::Response, LocalError> {
-        self.call_as(self.context(), R::VERSIONS.max, request).await
+        self.call_as(self.ctx.clone(), R::VERSIONS.max, request)
+            .await
     }
 
     /// Serves a request as one of the client that `ctx` describes, on the listener that it names.
@@ -101,10 +102,19 @@ impl LocalController {
         decode_response::<R>(response, version).map_err(LocalError::Malformed)
     }
 
-    /// A request context of this node itself.
-    #[doc(hidden)]
-    pub fn context(&self) -> RequestContext {
-        self.ctx.clone()
+    /// The context of a request that this node sends to its own broker, as if on the listener of this name.
+    pub fn context_on(&self, listener_name: String, client_id: StrBytes) -> RequestContext {
+        let listener = Listener {
+            name: listener_name,
+            kind: ListenerKind::Broker,
+            advertised_host: self.ctx.listener.advertised_host.clone(),
+            ..*self.ctx.listener
+        };
+        RequestContext {
+            client_id: Some(client_id),
+            listener: Arc::new(listener),
+            ..self.ctx.clone()
+        }
     }
 
     async fn exchange(&self, mut ctx: RequestContext, frame: Bytes) -> Result<Bytes, LocalError> {

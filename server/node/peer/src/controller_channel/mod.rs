@@ -145,20 +145,8 @@ impl ControllerChannel {
         &self,
         request: &R,
     ) -> Result<R::Response, ChannelError> {
-        self.call_within(request, self.timeout).await
-    }
-
-    /// As [`call`](Self::call), with another timeout than the channel's.
-    ///
-    /// # Errors
-    /// Those of [`call`](Self::call).
-    pub async fn call_within<R: ControllerRequest>(
-        &self,
-        request: &R,
-        timeout: Duration,
-    ) -> Result<R::Response, ChannelError> {
         let attempt = |node| async move { self.attempt(&node, request).await };
-        self.repeat_freely(R::NAME, timeout, attempt).await
+        self.repeat_freely(R::NAME, attempt).await
     }
 
     /// As [`call`](Self::call), for a node with an authorizer whose request only a controller with one may get. `None`
@@ -181,14 +169,13 @@ impl ControllerChannel {
                 None => Ok(Attempt::Answered(None)),
             }
         };
-        self.repeat_freely(R::NAME, self.timeout, attempt).await
+        self.repeat_freely(R::NAME, attempt).await
     }
 
     /// As [`repeat`](Self::repeat), but an attempt is abandoned as soon as another controller is active.
     async fn repeat_freely<T, F: Future<Output = Result<Attempt<T>, ChannelError>>>(
         &self,
         api: &'static str,
-        timeout: Duration,
         attempt: impl Fn(ControllerNode) -> F,
     ) -> Result<T, ChannelError> {
         let attempt = |node: ControllerNode| {
@@ -201,16 +188,16 @@ impl ControllerChannel {
                 }
             }
         };
-        self.repeat(api, timeout, attempt).await
+        self.repeat(api, attempt).await
     }
 
-    /// Makes attempts at whichever controller is active, until one is answered or `timeout` is over.
+    /// Makes attempts at whichever controller is active, until one is answered or the channel's timeout is over.
     async fn repeat<T, F: Future<Output = Result<Attempt<T>, ChannelError>>>(
         &self,
         api: &'static str,
-        timeout: Duration,
         attempt: impl Fn(ControllerNode) -> F,
     ) -> Result<T, ChannelError> {
+        let timeout = self.timeout;
         let deadline = clock::now() + timeout;
         let mut active = self.channels.active.clone();
         let mut last: Arc<str> = "no controller is active".into();

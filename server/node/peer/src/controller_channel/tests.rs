@@ -165,10 +165,10 @@ async fn a_timeout_reports_what_happened_last() {
     assert!(nobody.contains("no controller is active"), "{nobody}");
     let asked = Arc::default();
     let node = heartbeat_node(ResponseError::NotController.code(), &asked).await;
+    let fixture = self::fixture(Duration::from_secs(1));
     fixture.active.send_replace(controller(3, 1, node.port));
-    let max_wait = Duration::from_secs(1);
     let request = BrokerHeartbeatRequest::default();
-    let refused = fixture.channel.call_within(&request, max_wait).await;
+    let refused = fixture.channel.call(&request).await;
     let refused = refused.unwrap_err().to_string();
     assert!(refused.contains("node 3 is not active"), "{refused}");
 }

@@ -22,9 +22,9 @@ use highwater_replication::runtime::leader_endpoint::{
 use highwater_replication::state::follower::LeaderError;
 use highwater_replication::state::truncation::EpochEnd;
 use highwater_storage::{BrokerId, LeaderEpoch};
-use parking_lot::Mutex;
 
 use self::questions::{Answer, Question, Questions};
+use crate::connections::Connections;
 
 /// Returns the latest metadata.
 type Image = dyn Fn() -> Arc<ClusterImage> + Send + Sync;
@@ -33,68 +33,26 @@ type OnContact = dyn Fn(BrokerId, bool) + Send + Sync;
 /// Returns this broker's log directories that are short of space.
 type OwnShortages = dyn Fn() -> Shortages + Send + Sync;
 
-/// What the endpoints of a node share.
-struct Shared {
-    replica: BrokerId,
-    /// `inter.broker.listener.name`.
-    listener_name: String,
-    client: Arc<ClientConfig>,
-    image: Box<Image>,
-}
-
 /// Makes endpoints, each with a connection of its own.
 #[derive(Clone)]
 pub struct PeerEndpoints {
-    shared: Arc<Shared>,
-    on_contact: Option<Arc<OnContact>>,
-    shortages: Arc<OwnShortages>,
-}
-
-impl PeerEndpoints {
-    /// Endpoints of the broker `replica`, which find the others in `image` by the name of the listener for brokers.
-    pub fn new(
-        replica: BrokerId,
-        listener_name: String,
-        client: ClientConfig,
-        image: impl Fn() -> Arc<ClusterImage> + Send + Sync + 'static,
-    ) -> Self {
-        PeerEndpoints {
-            shared: Arc::new(Shared {
-                replica,
-                listener_name,
-                client: Arc::new(client),
-                image: Box::new(image),
-            }),
-            on_contact: None,
-            shortages: Arc::new(Shortages::default),
-        }
-    }
-
-    /// Calls `on_contact` with false when a leader stops answering fetches, and with true when it answers again.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn reporting(
-        mut self,
-        on_contact: impl Fn(BrokerId, bool) + Send + Sync + 'static,
-    ) -> Self {
-        self.on_contact = Some(Arc::new(on_contact));
-        self
-    }
-
-    /// Has each fetch tell the leader of this broker's `shortages` of disk space.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn telling(mut self, shortages: impl Fn() -> Shortages + Send + Sync + 'static) -> Self {
-        self.shortages = Arc::new(shortages);
-        self
-    }
+    /// This broker.
+    pub replica: BrokerId,
+    /// `inter.broker.listener.name`.
+    pub listener_name: String,
+    pub client: ClientConfig,
+    pub image: Arc<Image>,
+    /// Is called with false when a leader stops answering fetches, and with true when it answers again.
+    pub on_contact: Arc<OnContact>,
+    /// Each fetch tells the leader of these.
+    pub shortages: Arc<OwnShortages>,
 }
 
 impl fmt::Debug for PeerEndpoints {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PeerEndpoints")
-            .field("replica", &self.shared.replica)
-            .field("listener_name", &self.shared.listener_name)
+            .field("replica", &self.replica)
+            .field("listener_name", &self.listener_name)
             .finish_non_exhaustive()
     }
 }
@@ -104,12 +62,13 @@ impl LeaderEndpointFactory for PeerEndpoints {
         Arc::new(PeerEndpoint {
             fetcher_id,
             link: Arc::new(Link {
+                replica: self.replica,
                 leader,
-                shared: Arc::clone(&self.shared),
-                client: Mutex::new(None),
+                image: Arc::clone(&self.image),
+                connections: Connections::new(self.listener_name.clone(), self.client.clone()),
             }),
             is_answered: AtomicBool::new(true),
-            on_contact: self.on_contact.clone(),
+            on_contact: Arc::clone(&self.on_contact),
             shortages: Arc::clone(&self.shortages),
             offsets: Questions::new(),
             epoch_ends: Questions::new(),
@@ -126,7 +85,7 @@ struct PeerEndpoint {
     link: Arc<Link>,
     /// Whether the last fetch got a response.
     is_answered: AtomicBool,
-    on_contact: Option<Arc<OnContact>>,
+    on_contact: Arc<OnContact>,
     shortages: Arc<OwnShortages>,
     offsets: Questions<ReplicaOffset, i64>,
     epoch_ends: Questions<LeaderEpoch, Option<EpochEnd>>,
@@ -134,30 +93,18 @@ struct PeerEndpoint {
 
 /// The connection of an endpoint.
 struct Link {
+    replica: BrokerId,
     leader: BrokerId,
-    shared: Arc<Shared>,
-    /// The client for the leader's address that was used last.
-    client: Mutex<Option<Arc<Client>>>,
+    image: Arc<Image>,
+    connections: Connections,
 }
 
 impl Link {
     /// A client for where the broker is now.
     fn client(&self) -> Result<Arc<Client>, LeaderEndpointError> {
-        let unknown = || LeaderEndpointError::UnknownBroker(self.leader);
-        let image = (self.shared.image)();
-        let broker = image.broker(self.leader).ok_or_else(unknown)?;
-        let end_point = broker
-            .end_point(&self.shared.listener_name)
-            .ok_or_else(unknown)?;
-        let mut known = self.client.lock();
-        if let Some(client) = &*known
-            && client.is_at(&end_point.host, end_point.port)
-        {
-            return Ok(Arc::clone(client));
-        }
-        let config = Arc::clone(&self.shared.client);
-        let client = Client::new(end_point.host.clone(), end_point.port, config);
-        Ok(Arc::clone(known.insert(Arc::new(client))))
+        let image = (self.image)();
+        let client = (image.broker(self.leader)).and_then(|leader| self.connections.to(leader));
+        client.ok_or(LeaderEndpointError::UnknownBroker(self.leader))
     }
 
     async fn list_offsets(
@@ -165,7 +112,7 @@ impl Link {
         questions: Vec<Question<ReplicaOffset>>,
     ) -> Result<Vec<Answer<i64>>, LeaderEndpointError> {
         let client = self.client()?;
-        let asked = request::list_offsets(self.shared.replica, &questions);
+        let asked = request::list_offsets(self.replica, &questions);
         let answer = client.call(&asked).await;
         let answer = answer.map_err(|error| disconnected(&error))?;
         Ok(response::list_offsets(&answer, &questions))
@@ -176,7 +123,7 @@ impl Link {
         questions: Vec<Question<LeaderEpoch>>,
     ) -> Result<Vec<Answer<Option<EpochEnd>>>, LeaderEndpointError> {
         let client = self.client()?;
-        let asked = request::epoch_ends(self.shared.replica, &questions);
+        let asked = request::epoch_ends(self.replica, &questions);
         let answer = client
             .call_within(request::OFFSET_FOR_LEADER_EPOCH_VERSIONS, |_| asked)
             .await;
@@ -218,10 +165,8 @@ impl LeaderEndpoint for PeerEndpoint {
                     request::fetch(request, &(self.shortages)())
                 })
                 .await;
-            if self.is_answered.swap(fetched.is_ok(), Ordering::Relaxed) != fetched.is_ok()
-                && let Some(on_contact) = &self.on_contact
-            {
-                on_contact(self.link.leader, fetched.is_ok());
+            if self.is_answered.swap(fetched.is_ok(), Ordering::Relaxed) != fetched.is_ok() {
+                (self.on_contact)(self.link.leader, fetched.is_ok());
             }
             let (_, fetched) = fetched.map_err(|error| disconnected(&error))?;
             if response::is_unauthorized(&fetched) {
@@ -272,7 +217,7 @@ impl LeaderEndpoint for PeerEndpoint {
     }
 
     fn disconnect(&self) {
-        if let Some(client) = &*self.link.client.lock() {
+        if let Some(client) = self.link.connections.last_to(self.link.leader) {
             client.disconnect("this broker has given up on the connection");
         }
     }

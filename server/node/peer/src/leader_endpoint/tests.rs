@@ -77,9 +77,14 @@ fn fixture(port: u16) -> Fixture {
         ..ClientConfig::named("test")
     };
     let latest = Arc::clone(&image);
-    let endpoints = PeerEndpoints::new(BrokerId(101), "BROKERS".to_owned(), config, move || {
-        latest.load_full()
-    });
+    let endpoints = PeerEndpoints {
+        replica: BrokerId(101),
+        listener_name: "BROKERS".to_owned(),
+        client: config,
+        image: Arc::new(move || latest.load_full()),
+        on_contact: Arc::new(|_, _| {}),
+        shortages: Arc::new(Shortages::default),
+    };
     Fixture {
         endpoint: endpoints.endpoint(LEADER, 0),
         image,

@@ -252,7 +252,7 @@ impl Shared {
         if call.is_repeat {
             self.writer.repeat(call.marker, topic, index, earlier)
         } else {
-            self.writer.write_after(call.marker, topic, index, earlier)
+            self.writer.write(call.marker, topic, index, earlier)
         }
     }
 

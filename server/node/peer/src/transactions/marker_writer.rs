@@ -50,7 +50,7 @@ impl MarkerWriter {
         }
     }
 
-    /// As [`write`](Self::write), for each partition of a topic of a WriteTxnMarkers request.
+    /// Writes a marker to each partition of a topic of a WriteTxnMarkers request.
     #[doc(hidden)]
     pub fn write_requested(
         &self,
@@ -73,7 +73,7 @@ impl MarkerWriter {
                 return Answer::Ready(Err(ResponseError::NotLeaderOrFollower));
             }
             let earlier = earlier.remove(&index).unwrap_or_default();
-            let written = self.write_after(marker, &topic.name, index, &earlier);
+            let written = self.write(marker, &topic.name, index, &earlier);
             written.map(move |ended| ended.map(|ended| ended.filter(|_| wants_outcomes)))
         };
         Vec::from_iter(
@@ -98,19 +98,10 @@ impl MarkerWriter {
     }
 
     /// Appends a marker now, and answers when it is committed.
-    pub fn write(
-        &self,
-        marker: TxnMarker,
-        topic: &str,
-        index: i32,
-    ) -> Answer<Result<(), ResponseError>> {
-        self.write_after(marker, topic, index, &[])
-            .map(|ended| ended.map(drop))
-    }
-
-    /// As [`write`](Self::write), but if one of the `earlier` transactions is open, the marker has that one's outcome.
+    ///
+    /// If one of the `earlier` transactions is open, the marker has that one's outcome.
     /// Its own transaction has no records here then, since the leader refuses them while an earlier one is open.
-    pub(super) fn write_after(
+    pub(super) fn write(
         &self,
         marker: TxnMarker,
         topic: &str,

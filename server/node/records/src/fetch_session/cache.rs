@@ -13,8 +13,6 @@ use super::session::FetchSession;
 
 /// The memory of a partition in a session, with the longest name.
 const PARTITION_BYTES: usize = 512;
-/// Partitions of all sessions together, in a cache that is not given a budget.
-const MAX_PARTITIONS: usize = 1_000_000;
 
 /// A session shared by the requests that use it.
 pub type SharedSession = Arc<Mutex<FetchSession>>;
@@ -29,7 +27,7 @@ pub type SharedSession = Arc<Mutex<FetchSession>>;
 pub struct FetchSessionCache {
     max_slots: usize,
     max_partitions: usize,
-    memory: Option<Arc<NodeMemory>>,
+    memory: Arc<NodeMemory>,
     eviction_ms: i64,
     /// Replaced as a whole on each change, so that a fetch finds its session without a lock.
     slots: Arc<ArcSwap<Slots>>,
@@ -57,40 +55,31 @@ struct Slot {
 
 impl FetchSessionCache {
     /// An empty cache of at most `max_slots` sessions, in which a session may be evicted after `eviction_ms`.
+    ///
+    /// All sessions together take about `max_bytes` at most. Consumers fetch without a session while the node is short
+    /// of `memory`.
     #[must_use]
-    pub fn new(max_slots: usize, eviction_ms: i64) -> Self {
+    pub fn new(
+        max_slots: usize,
+        eviction_ms: i64,
+        max_bytes: usize,
+        memory: Arc<NodeMemory>,
+    ) -> Self {
         Self {
             max_slots,
-            max_partitions: MAX_PARTITIONS,
-            memory: None,
+            max_partitions: max_bytes / PARTITION_BYTES,
+            memory,
             eviction_ms,
             slots: Arc::new(ArcSwap::from_pointee(Slots::new_sync())),
             totals: Arc::default(),
         }
     }
 
-    /// Limits the memory of all sessions together to about `bytes`, by capping the number of partitions that they hold.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn within(mut self, bytes: usize) -> Self {
-        self.max_partitions = bytes / PARTITION_BYTES;
-        self
-    }
-
-    /// Has consumers fetch without a session while the node is short of memory.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn beside(mut self, memory: &Arc<NodeMemory>) -> Self {
-        self.memory = Some(Arc::clone(memory));
-        self
-    }
-
     /// Whether the node has room for so many more partitions of a consumer.
     fn has_room(&self, partitions: usize) -> bool {
-        self.memory.as_ref().is_none_or(|memory| {
-            memory.note(partitions * PARTITION_BYTES);
-            memory.has_room(partitions * PARTITION_BYTES, Growth::Minor)
-        })
+        let bytes = partitions * PARTITION_BYTES;
+        self.memory.note(bytes);
+        self.memory.has_room(bytes, Growth::Minor)
     }
 
     /// How much of `fetch.sessions.max.bytes` is in use.
@@ -109,11 +98,6 @@ impl FetchSessionCache {
         let slot = slots.get(&id)?;
         slot.last_used_ms.store(now_ms, Relaxed);
         Some(Arc::clone(&slot.session))
-    }
-
-    /// Records that the session `id` now holds this many partitions.
-    pub fn resized(&self, id: i32, partitions: usize) {
-        self.resize_within_limit(id, partitions);
     }
 
     /// Records that the session `id` now holds this many partitions. Returns false if it has grown and all sessions
@@ -208,11 +192,6 @@ impl FetchSessionCache {
         self.totals.lock().evictions
     }
 
-    /// How many partitions all sessions remember.
-    pub fn partitions_cached(&self) -> usize {
-        self.totals.lock().partitions
-    }
-
     /// The id of the session to evict for a new one with this many `partitions`, or `None` if none has to yield. The
     /// first choice is the session that has been unused for longest, if that exceeds the eviction time.
     fn victim(
@@ -265,9 +244,15 @@ mod tests {
         }
     }
 
+    const PLENTY: usize = 1 << 30;
+
+    fn with_slots(max_slots: usize) -> FetchSessionCache {
+        FetchSessionCache::new(max_slots, 1000, PLENTY, NodeMemory::new(PLENTY))
+    }
+
     #[test]
     fn a_full_cache_answers_without_a_session() {
-        let cache = FetchSessionCache::new(1, 1000);
+        let cache = with_slots(1);
         let mut id = ids();
         assert_eq!(cache.insert(session(1), false, 0, &mut id), 1);
         assert_eq!(cache.insert(session(1), false, 10, &mut id), 0);
@@ -276,7 +261,8 @@ mod tests {
 
     #[test]
     fn all_sessions_together_have_a_bounded_number_of_partitions() {
-        let cache = FetchSessionCache::new(100, 1000).within(10 * PARTITION_BYTES);
+        let cache =
+            FetchSessionCache::new(100, 1000, 10 * PARTITION_BYTES, NodeMemory::new(PLENTY));
         let mut id = ids();
         let first = cache.insert(session(6), false, 0, &mut id);
         assert_eq!(cache.insert(session(5), false, 0, &mut id), 0);
@@ -284,13 +270,17 @@ mod tests {
         assert!(!cache.resize_within_limit(first, 11));
         assert_ne!(cache.insert(session(5), true, 0, &mut id), 0, "a follower");
         assert_eq!(cache.insert(session(11), true, 5000, &mut id), 0);
-        assert_eq!((cache.len(), cache.partitions_cached()), (1, 5));
+        assert_eq!((cache.len(), cache.usage().used), (1, 5 * PARTITION_BYTES));
     }
 
     #[test]
     fn a_node_that_is_short_of_memory_opens_sessions_only_for_followers() {
-        let cache =
-            FetchSessionCache::new(100, 1000).beside(&NodeMemory::new(100 * PARTITION_BYTES - 1));
+        let cache = FetchSessionCache::new(
+            100,
+            1000,
+            PLENTY,
+            NodeMemory::new(100 * PARTITION_BYTES - 1),
+        );
         let mut id = ids();
         let consumer = cache.insert(session(67), false, 0, &mut id);
         assert!(consumer != 0 && !cache.resize_within_limit(consumer, 150));
@@ -300,7 +290,7 @@ mod tests {
 
     #[test]
     fn the_longest_idle_session_is_evicted_first() {
-        let cache = FetchSessionCache::new(2, 1000);
+        let cache = with_slots(2);
         let mut id = ids();
         let first = cache.insert(session(1), false, 0, &mut id);
         let second = cache.insert(session(1), false, 1, &mut id);
@@ -313,7 +303,7 @@ mod tests {
 
     #[test]
     fn a_follower_pushes_out_a_consumer_but_not_the_reverse() {
-        let cache = FetchSessionCache::new(1, 1000);
+        let cache = with_slots(1);
         let mut id = ids();
         let consumer = cache.insert(session(5), false, 0, &mut id);
         let follower = cache.insert(session(1), true, 1, &mut id);
@@ -324,7 +314,7 @@ mod tests {
 
     #[test]
     fn a_larger_session_takes_the_place_of_a_smaller_one_that_had_its_time() {
-        let cache = FetchSessionCache::new(1, 1000);
+        let cache = with_slots(1);
         let mut id = ids();
         let small = cache.insert(session(1), false, 0, &mut id);
         let _ = cache.get(small, 1200);

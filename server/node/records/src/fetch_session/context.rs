@@ -250,7 +250,12 @@ mod tests {
     }
 
     fn opened() -> FetchSessionCache {
-        let cache = FetchSessionCache::new(10, 1000);
+        let cache = FetchSessionCache::new(
+            10,
+            1000,
+            1 << 30,
+            highwater_host::memory::NodeMemory::new(1 << 30),
+        );
         let context = begin(&cache, request(0, 0, &[0, 1])).unwrap();
         assert_eq!(finish(&cache, context).session_id, 7);
         cache

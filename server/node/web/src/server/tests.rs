@@ -1,58 +1,22 @@
 //! Tests of the HTTP port over loopback.
 
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::Ordering;
 
-use futures_util::future::BoxFuture;
-use serde_json::json;
+use highwater_config::HTTP_LISTENERS;
 use test_clock::{finish, step_by};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::*;
+use crate::BrokerSite;
 use crate::admission::{MAX_CONNECTIONS, MAX_WAITING};
-use crate::rows::Rows;
-use crate::{BrokerSite, ConsoleQuery, Pages};
+use crate::test_pages::TestPages;
 
 /// For the tests in which timeouts expire. The shortest of those lasts 200 such steps.
 const STEP: Duration = Duration::from_millis(25);
 
-#[derive(Default)]
-struct TestPages {
-    broken: AtomicBool,
-    looks: AtomicU32,
-}
-
-impl Pages for TestPages {
-    fn metrics(&self) -> Result<String, std::fmt::Error> {
-        if self.broken.load(Ordering::Relaxed) {
-            Err(std::fmt::Error)
-        } else {
-            Ok("metric 1\n# EOF\n".to_owned())
-        }
-    }
-
-    fn health(&self) -> BoxFuture<'_, Result<(), String>> {
-        let stuck = self.broken.load(Ordering::Relaxed);
-        Box::pin(async move {
-            if stuck {
-                std::future::pending().await
-            } else {
-                Ok(())
-            }
-        })
-    }
-
-    fn ready(&self) -> Result<(), String> {
-        Err("starting".to_owned())
-    }
-
-    fn console(&self, query: &ConsoleQuery) -> BoxFuture<'_, Rows> {
-        // More than the buffers of a connection hold.
-        let size = query.skip;
-        let look = self.looks.fetch_add(1, Ordering::Relaxed);
-        let row = json!({"look": look, "filling": "x".repeat(size)});
-        Box::pin(async move { Rows::from([("row".to_owned(), row)]) })
-    }
+fn take(addresses: &[HttpAddress]) -> io::Result<WebSockets> {
+    WebSockets::bind(HTTP_LISTENERS, addresses, Loopback::AsNamed)
 }
 
 fn start(pages: Arc<TestPages>) -> WebServer {
@@ -62,8 +26,14 @@ fn start(pages: Arc<TestPages>) -> WebServer {
         host: "127.0.0.1".to_owned(),
         port: 0,
     };
-    let sockets = WebSockets::bind(&[address]).expect("bound");
-    WebServer::start(sockets, BrokerSite::new(pages)).expect("listening")
+    let sockets = take(&[address]).expect("bound");
+    WebServer::start(
+        sockets,
+        BrokerSite::new(pages),
+        WebSecurity::default(),
+        None,
+    )
+    .expect("listening")
 }
 
 async fn ask(server: &WebServer, request: &str) -> String {
@@ -210,7 +180,7 @@ async fn an_address_in_use_is_named() {
         host: "127.0.0.1".to_owned(),
         port: server.addresses()[0].port(),
     };
-    let error = WebSockets::bind(&[address]).expect_err("in use");
+    let error = take(&[address]).err().expect("in use");
     assert!(
         error
             .to_string()
@@ -376,9 +346,9 @@ async fn a_secured_port_asks_for_a_login_and_follows_its_files() {
         host: "127.0.0.1".to_owned(),
         port: 0,
     };
-    let sockets = WebSockets::bind(&[address.clone(), address]).unwrap();
+    let sockets = take(&[address.clone(), address]).unwrap();
     let site = BrokerSite::new(Arc::new(TestPages::default()));
-    let server = WebServer::start_secured(sockets, site, security).unwrap();
+    let server = WebServer::start(sockets, site, security, None).unwrap();
 
     for path in ["/", "/events", "/metrics", "/health/../metrics"] {
         assert!(
@@ -432,11 +402,10 @@ async fn a_kept_alive_connection_takes_no_place_until_it_sends() {
         host: "127.0.0.1".to_owned(),
         port: 0,
     };
-    let sockets = WebSockets::bind(&[address]).unwrap();
+    let sockets = take(&[address]).unwrap();
     let site = BrokerSite::new(Arc::new(TestPages::default()));
     let limits = ConnectionLimits { open: 2, served: 1 };
-    let server =
-        WebServer::start_kept_alive(sockets, site, WebSecurity::default(), limits).unwrap();
+    let server = WebServer::start(sockets, site, WebSecurity::default(), Some(limits)).unwrap();
     let mut silent = TcpStream::connect(server.addresses()[0]).await.unwrap();
     assert!(ask(&server, REQUEST).await.starts_with("HTTP/1.1 200"));
 

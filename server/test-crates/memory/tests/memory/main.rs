@@ -19,8 +19,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use allocations::Meter;
-use highwater::broker::BrokerPages;
-use highwater::web::Pages as _;
+use highwater_broker::metrics::Metrics;
 use kafka_protocol::messages::*;
 use parking_lot::{Mutex, MutexGuard};
 use support::client::{self, Client, PATIENCE_MS, text};
@@ -130,9 +129,7 @@ impl Metered {
     /// The coarse counts of the budgets whose names end with `suffix`, added up.
     fn counted(&self, suffix: &str) -> usize {
         let _host = highwater_host::enter(Arc::new(Small(self.memory, Some(self.meter))));
-        let page = BrokerPages::new(Arc::clone(self.broker()))
-            .metrics()
-            .unwrap();
+        let page = Metrics::new(Arc::clone(self.broker())).page().unwrap();
         let used = page
             .lines()
             .filter_map(|line| line.strip_prefix("highwater_memory_used_bytes"));

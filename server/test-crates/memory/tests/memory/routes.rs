@@ -3,7 +3,8 @@
 
 use std::net::SocketAddr;
 
-use highwater::web::{BrokerSite, WebServer};
+use highwater::web::{BrokerSite, WebSecurity, WebServer};
+use highwater_assembly::BrokerPages;
 use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
 use serde_json::{Value, json};
 use test_kit::http::HttpClient;
@@ -58,9 +59,12 @@ fn serve_pages(node: &Metered) -> (Runtime, WebServer) {
         highwater_host::task::build_runtime(&mut tokio::runtime::Builder::new_multi_thread())
             .unwrap();
     let server = runtime.block_on(async {
-        let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let pages = BrokerPages::new(Arc::clone(node.broker()));
-        WebServer::on_socket(socket, BrokerSite::new(Arc::new(pages))).unwrap()
+        let socket = highwater_host::net::listen_on_loopback(0).unwrap();
+        let pages = BrokerPages::new(&node.broker().config);
+        pages.show(node.broker());
+        pages.on_ports_open();
+        let site = BrokerSite::new(Arc::new(pages));
+        WebServer::start(socket.into(), site, WebSecurity::default(), None).unwrap()
     });
     (runtime, server)
 }

@@ -44,7 +44,7 @@ async fn forwarded(
         correlation_id: CORRELATION_ID,
         peer: "10.1.2.3:999".parse().unwrap(),
         session: Arc::new(Session::new("User:alice", Proof::Sasl)),
-        ..LocalController::new(metrics).context()
+        ..LocalController::new(metrics).context_on("PLAINTEXT".to_owned(), "test".into())
     };
     let route = Route {
         channel: &channel,

@@ -6,9 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_client::ClientConfig;
-use highwater_console::offsets::{TopicPartitions, readable};
+use highwater_client::requests::{EARLIEST, LATEST};
+use highwater_client::{Client, ClientConfig, ClientError};
 use highwater_host::task;
+use highwater_peer::connections::Connections;
+use highwater_peer::offsets::{TopicPartitions, list_offsets, log_ends};
 use highwater_peer::share::end_for_consumers;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
@@ -16,14 +18,13 @@ use tokio::time::timeout;
 
 use super::SCRAPE_TIMEOUT;
 use super::offsets::Group;
-use crate::console::Peers;
 use crate::node::Broker;
 
 /// How long a call goes on without the scrape, so that a slow login still leaves a connection for the next.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The connections over which [`Ends::ask_leaders`] asks.
-pub(in crate::metrics) fn leaders(broker: &Broker) -> Peers {
+pub(in crate::metrics) fn leaders(broker: &Broker) -> Connections {
     let config = broker.config.current();
     let client = ClientConfig {
         client_id: format!("broker-{}-metrics", config.node_id).into(),
@@ -31,7 +32,7 @@ pub(in crate::metrics) fn leaders(broker: &Broker) -> Peers {
         request_timeout: CALL_TIMEOUT / 2,
         ..config.console_client()
     };
-    Peers::new(config.inter_broker_listener_name.clone(), client)
+    Connections::new(config.inter_broker_listener_name.clone(), client)
 }
 
 /// The offsets from the log start to the high watermark, by partition; `None` where they are not known.
@@ -75,10 +76,10 @@ impl Ends {
     }
 
     /// Asks the leaders of the other partitions for their ends.
-    pub(super) async fn ask_leaders(&mut self, image: &ClusterImage, leaders: &Peers) {
+    pub(super) async fn ask_leaders(&mut self, image: &ClusterImage, leaders: &Connections) {
         let elsewhere = std::mem::take(&mut self.elsewhere).into_iter();
         let calls = elsewhere.filter_map(|(leader, partitions)| {
-            let client = leaders.client(image, leader)?;
+            let client = leaders.to(image.broker(leader)?)?;
             let call =
                 task::spawn(
                     async move { timeout(CALL_TIMEOUT, readable(&client, &partitions)).await },
@@ -103,4 +104,24 @@ impl Ends {
     pub(super) fn of_topic(&self, topic: &str) -> Option<&TopicEnds> {
         self.topics.get(topic)
     }
+}
+
+/// Asks a leader from where to where consumers may read these partitions.
+async fn readable(
+    client: &Client,
+    partitions: &TopicPartitions,
+) -> Result<BTreeMap<(Arc<str>, i32), Range<i64>>, ClientError> {
+    let [starts, ends] = [EARLIEST, LATEST].map(|timestamp| list_offsets(partitions, timestamp));
+    let (starts, ends) = tokio::try_join!(client.call(&starts), client.call(&ends))?;
+    let mut ends = log_ends(&ends);
+    let both = log_ends(&starts)
+        .into_iter()
+        .filter_map(|(partition, start)| {
+            let end = ends.remove(&partition)?;
+            Some((
+                partition,
+                start.ok()?.log_end_offset..end.ok()?.log_end_offset,
+            ))
+        });
+    Ok(both.collect())
 }

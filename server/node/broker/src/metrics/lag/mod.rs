@@ -11,12 +11,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_host::task;
+use highwater_peer::connections::Connections;
 use tokio::task::JoinError;
 
 use self::ends::Ends;
 pub(super) use self::ends::leaders;
 use self::offsets::GroupOffsets;
-use crate::console::Peers;
 use crate::node::Broker;
 
 /// How long a scrape waits for the share coordinators, and then for the leaders. All of a kind are asked at once.
@@ -40,7 +40,7 @@ impl Lags {
     /// Also asks the share coordinators and the other leaders. The steps that take locks run on blocking threads.
     pub(super) async fn of_cluster(
         broker: &Arc<Broker>,
-        leaders: &Peers,
+        leaders: &Connections,
     ) -> Result<Self, JoinError> {
         let image = broker.image();
         let (own, at) = (Arc::clone(broker), Arc::clone(&image));

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use highwater_console::lag;
+use highwater_diagnosis::lag;
 
 use super::Lags;
 use crate::metrics::families::{Families, number};

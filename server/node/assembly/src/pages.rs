@@ -1,19 +1,18 @@
-//! What a broker shows on its HTTP port.
+//! What a node shows on its HTTP port: the probes and the metrics of its broker, and the console.
 
-use std::fmt;
+use std::future::ready;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use futures_util::future::BoxFuture;
+use highwater_broker::broker::Broker;
+use highwater_broker::metrics::{self, Metrics};
+use highwater_broker::release;
 use highwater_config::{Budget, DynamicConfig};
-use highwater_controller::{CommitError, ControllerError, Decision};
-use highwater_host::memory::Growth;
+use highwater_console::{Console, MemoryUse};
+use highwater_peer::controller_channel::LocalController;
 use highwater_web::rows::Rows;
-use highwater_web::{ConsoleQuery, Handler, Pages};
-
-use crate::console::Console;
-use crate::metrics::{self, Metrics, WriteMetrics};
-use crate::node::Broker;
+use highwater_web::{ConsoleQuery, Handler, Pages, WriteMetrics};
 
 /// The pages of the HTTP port, over a broker.
 pub struct BrokerPages {
@@ -30,17 +29,8 @@ struct Node {
 }
 
 impl BrokerPages {
-    /// Pages over `broker`.
-    pub fn new(broker: Arc<Broker>) -> Self {
-        let pages = Self::before_start(&broker.config);
-        pages.show(&broker);
-        pages.on_ports_open();
-        pages
-    }
-
     /// Pages that answer probes for a node that is yet to be built.
-    #[doc(hidden)]
-    pub fn before_start(config: &DynamicConfig) -> Self {
+    pub fn new(config: &DynamicConfig) -> Self {
         let memory = highwater_host::process_memory();
         Self {
             node: OnceLock::new(),
@@ -50,30 +40,22 @@ impl BrokerPages {
     }
 
     /// Gives the pages their node, if they have none. It may still be starting.
-    #[doc(hidden)]
     pub fn show(&self, broker: &Arc<Broker>) {
-        let config = broker.config.current();
         self.node.get_or_init(|| Node {
             broker: Arc::clone(broker),
             metrics: Metrics::new(Arc::clone(broker)),
-            console: Console::new(
-                Arc::clone(broker),
-                config.inter_broker_listener_name.clone(),
-                config.console_client(),
-            ),
+            console: console_of(broker),
         });
     }
 
     /// Notes that all ports of the node are served. Until then the node counts as starting.
-    #[doc(hidden)]
     pub fn on_ports_open(&self) {
         self.are_ports_open.store(true, Ordering::Release);
     }
 
-    /// The node's console, once the pages have their node.
-    #[doc(hidden)]
-    pub fn node_console(&self) -> Option<&highwater_console::Console> {
-        Some(self.node.get()?.console.inner())
+    /// The node's console. The pages must have been shown their node.
+    pub(crate) fn node_console(&self) -> &Console {
+        &self.node.get().expect("the pages have their node").console
     }
 
     /// The node once it has started, or else what it waits for.
@@ -93,53 +75,53 @@ impl BrokerPages {
     }
 }
 
-impl Pages for BrokerPages {
-    fn metrics(&self) -> Result<String, fmt::Error> {
-        (self.node.get()).map_or_else(metrics::page_of_process, |node| node.metrics.page(None))
-    }
+fn console_of(broker: &Arc<Broker>) -> Console {
+    let local = LocalController::new(Arc::clone(&broker.network_metrics));
+    local.open(broker);
+    let shown = Arc::downgrade(broker);
+    let usage = |broker: Arc<Broker>| MemoryUse {
+        state: broker.state_usage(),
+        requests: broker.request_usage(),
+    };
+    let console = Console::new(highwater_console::Node {
+        controller: broker.controller.clone(),
+        authorizer: broker.authorizer.clone(),
+        config: Arc::clone(&broker.config),
+        local,
+        version: release::VERSION,
+        commit: release::commit(),
+        memory: Box::new(move || shown.upgrade().map(usage).unwrap_or_default()),
+    });
+    broker.count_http_responses(console.response_budget());
+    console
+}
 
+impl Pages for BrokerPages {
     fn max_response_bytes(&self) -> usize {
         self.max_response_bytes
     }
 
     fn is_short_of_memory(&self) -> bool {
-        let memory = self
-            .node
-            .get()
-            .map(|node| &node.broker.parts.records.memory);
-        memory.is_some_and(|memory| !memory.has_room(0, Growth::Minor))
+        (self.node.get()).is_some_and(|node| node.broker.is_short_of_memory())
     }
 
     fn scrape(self: Arc<Self>) -> BoxFuture<'static, WriteMetrics> {
         if let Ok(node) = self.started() {
             return Box::pin(Arc::clone(&node.metrics).scrape());
         }
-        let write: WriteMetrics = Box::new(move || self.metrics());
-        Box::pin(std::future::ready(write))
+        let write: WriteMetrics = Box::new(move || match self.node.get() {
+            Some(node) => Arc::clone(&node.metrics).page(),
+            None => metrics::page_of_process(),
+        });
+        Box::pin(ready(write))
     }
 
-    /// On the active controller, checks that the controller answers and that its log can be written. Other nodes are
-    /// healthy without a controller, because restarting them would not give the cluster one. Offline partitions do not
-    /// count: a restart would take the others down with them. A node that is starting is healthy, since it exits if it
-    /// fails.
+    /// A node that is starting is healthy, since it exits if it fails.
     fn health(&self) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async move {
-            let Ok(Node { broker, .. }) = self.started() else {
-                return Ok(());
-            };
-            match broker
-                .controller
-                .commit(|_, _| Decision::unchanged(()))
-                .await
-            {
-                Ok(()) | Err(CommitError::Refused(ControllerError::NotController { .. })) => Ok(()),
-                Err(error) => Err(error.to_string()),
-            }
-        })
-    }
-
-    fn starting(&self) -> Option<String> {
-        self.started().err()
+        match self.started() {
+            Ok(node) => Box::pin(node.broker.health()),
+            Err(_) => Box::pin(ready(Ok(()))),
+        }
     }
 
     fn ready(&self) -> Result<(), String> {
@@ -158,13 +140,13 @@ impl Pages for BrokerPages {
         let query = query.clone();
         Box::pin(async move {
             match self.node.get() {
-                Some(node) => node.console.rows(&query).await,
+                Some(node) => node.console.overview(&query).await,
                 None => Rows::new(),
             }
         })
     }
 
-    fn console_calls(&self) -> Option<Arc<dyn Handler>> {
-        Some(self.node.get()?.console.calls())
+    fn console_calls(&self) -> Result<&dyn Handler, String> {
+        Ok(&self.started()?.console)
     }
 }

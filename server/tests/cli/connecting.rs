@@ -300,6 +300,18 @@ fn servers_count_under_each_of_their_names() {
 }
 
 #[test]
+fn schemas_uses_the_registry_of_the_cluster_that_was_meant() {
+    let site = Site::start();
+    let (_held, other) = reserve_port();
+    site.write(
+        "other",
+        &format!("bootstrap.servers={other}\nschema.registry.url=http://{other}"),
+    );
+    assert_refused(&mut site.command("schemas list -F other"), "with -b");
+    assert_prints(&mut site.command("schemas list -F other -b @"), "");
+}
+
+#[test]
 fn no_command_uses_the_variables_file_for_other_servers() {
     let site = Site::start();
     let (_held, other) = reserve_port();
@@ -325,7 +337,9 @@ fn no_command_uses_the_variables_file_for_other_servers() {
     ] {
         assert_refused(&mut of_other(line), "HIGHWATER_COMMAND_CONFIG was ignored");
         let mut command = site.command(line);
-        assert_refused(command.env(CONFIG_VARIABLE, "nameless"), "unusable");
+        let is_kafkas = line.contains("--describe");
+        let words = if is_kafkas { "was ignored" } else { "unusable" };
+        assert_refused(command.env(CONFIG_VARIABLE, "nameless"), words);
         command.env(SERVER_VARIABLE, other.to_string());
         assert_refused(&mut command, "add -F nameless");
     }

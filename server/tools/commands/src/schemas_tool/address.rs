@@ -38,11 +38,7 @@ impl RegistryOptions {
     pub(super) async fn connect(&self) -> Result<Box<dyn Registry>> {
         let target = self.connection.target_with(self.urls.as_ref(), None, &[])?;
         let properties = target.properties()?;
-        match self
-            .urls
-            .as_deref()
-            .or(properties.get("schema.registry.url"))
-        {
+        match target.registry()? {
             Some(urls) => Ok(Box::new(HttpRegistry::new(
                 urls,
                 &properties.without_librdkafka_tls(),

@@ -108,6 +108,7 @@ impl Target {
             options,
             properties: named_by(given, &providers)?,
             file: Named::default(),
+            is_file_of_variable: own_file.is_none(),
             variable: variable(SERVER_VARIABLE).map(|it| Addresses(it.to_string_lossy().into())),
         };
         let of_file = read.map_err(Into::into);
@@ -138,6 +139,11 @@ impl Target {
 
     pub(crate) fn properties(&self) -> Result<ClientProperties> {
         Ok(client_properties([&self.file, &None], &self.overrides)?)
+    }
+
+    /// The URLs of the schema registry, unless the brokers are to be asked for them.
+    pub(crate) fn registry(&self) -> Result<Option<&str>> {
+        Ok(self.sources.registry()?.map(|Addresses(urls)| &**urls))
     }
 
     fn named_address(&self) -> Result<Option<String>> {

@@ -32,6 +32,10 @@ impl Addresses {
     fn set(&self) -> BTreeSet<Address<'_>> {
         self.bare().map(address).collect()
     }
+
+    fn are_https(&self) -> bool {
+        (self.0.split(',')).all(|url| url.trim().starts_with("https://"))
+    }
 }
 
 fn address(entry: &str) -> Address<'_> {
@@ -72,6 +76,7 @@ pub(super) struct Sources {
     pub(super) properties: Named,
     /// The file of `-F`, or else of [`CONFIG_VARIABLE`].
     pub(super) file: Named,
+    pub(super) is_file_of_variable: bool,
     /// [`SERVER_VARIABLE`].
     pub(super) variable: Option<Addresses>,
 }
@@ -102,22 +107,52 @@ impl Sources {
         }
     }
 
+    /// The registry that is named, unless it is that of other servers than the command line's.
+    ///
+    /// # Errors
+    /// As [`servers`](Self::servers), unless the command line names the registry.
+    pub(super) fn registry(&self) -> Result<Option<&Addresses>> {
+        if let Some(given) = self.given_registry() {
+            return Ok(Some(given));
+        }
+        self.servers()?;
+        let own = self.servers_of_file();
+        let is_of_others = self.given_servers().is_some_and(|given| {
+            own.is_disjoint(&given.set()) && (self.is_file_of_variable || !own.is_empty())
+        });
+        Ok(self.file.registry.as_ref().filter(|_| !is_of_others))
+    }
+
     /// What the command line names that the file is not meant for, if that is the file of [`CONFIG_VARIABLE`].
     pub(super) fn strangers(&self) -> Option<&Addresses> {
         let own = self.servers_of_file();
-        let servers = self.options.addresses().or(self.properties.addresses());
-        let servers = servers.filter(|named| match self.style {
+        let servers = self.given_servers().filter(|named| match self.style {
             Style::Short => !own.is_empty() && own.is_disjoint(&named.set()),
-            // Scripts that were written for Kafka's tools do not expect a login that they have not passed.
-            Style::Kafka => !own.is_superset(&named.set()),
+            // Scripts that were written for Kafka's tools expect no login or group that they have not passed.
+            Style::Kafka => true,
         });
-        let registry = self.options.registry.as_ref();
-        let registry = registry.or(self.properties.registry.as_ref());
-        let is_beside_a_server = |(host, _): &Address<'_>| own.iter().any(|(own, _)| own == host);
-        servers.or(registry.filter(|named| match &self.file.registry {
-            Some(of_file) => of_file.set().is_disjoint(&named.set()),
-            None => !own.is_empty() && !named.set().iter().any(is_beside_a_server),
-        }))
+        let registry = self.given_registry().filter(|named| {
+            let is_beside = |servers: &BTreeSet<Address<'_>>| {
+                let mut hosts = named.set().into_iter().map(|(host, _)| host);
+                hosts.any(|host| servers.iter().any(|(server, _)| *server == host))
+            };
+            match &self.file.registry {
+                Some(of_file) => of_file.set().is_disjoint(&named.set()),
+                None if own.is_empty() => {
+                    !named.are_https() && !is_beside(&[address(LOCAL_BROKER)].into())
+                }
+                None => !is_beside(&own),
+            }
+        });
+        servers.or(registry)
+    }
+
+    fn given_servers(&self) -> Option<&Addresses> {
+        self.options.addresses().or(self.properties.addresses())
+    }
+
+    fn given_registry(&self) -> Option<&Addresses> {
+        (self.options.registry.as_ref()).or(self.properties.registry.as_ref())
     }
 
     /// The servers that the file names, and those of the variable unless the file contradicts it.
@@ -151,6 +186,7 @@ mod tests {
             options: named("b", "r"),
             properties: named("X", "X.url"),
             file: named("file", "file.url"),
+            is_file_of_variable: of("F").is_none(),
             variable: of("variable"),
         }
     }
@@ -191,11 +227,11 @@ mod tests {
         for (line, expected) in [
             ("file=a:1", [true, true]),
             ("b=a:1", [true, false]),
-            ("b=a:1 file=a:1,b:1", [true, true]),
+            ("b=a:1 file=a:1,b:1", [true, false]),
             ("b=a:1,b:1 file=a:1", [true, false]),
-            ("b=a:1 variable=a:1", [true, true]),
-            ("b=b:1 file=a:1 variable=a:1,b:1", [true, true]),
-            ("b=a:1 file=a:1 variable=b:1", [true, true]),
+            ("b=a:1 variable=a:1", [true, false]),
+            ("b=b:1 file=a:1 variable=a:1,b:1", [true, false]),
+            ("b=a:1 file=a:1 variable=b:1", [true, false]),
             ("b=b:1 file=a:1 variable=b:1", [false, false]),
             ("b=a:2 file=a:1", [false, false]),
             ("b=b:1 variable=a:1", [false, false]),
@@ -214,9 +250,31 @@ mod tests {
     }
 
     #[test]
+    fn a_files_registry_counts_only_for_its_own_servers() {
+        for (line, expected) in [
+            ("", Some("r:1")),
+            ("b=a:1 file=a:1", Some("r:1")),
+            ("b=a:1 F=given", Some("r:1")),
+            ("b=a:1", None),
+            ("b=b:1 file=a:1 F=given", None),
+            ("X=b:1 file=a:1 F=given", None),
+            ("b=b:1 X.url=r:2 file=a:1", Some("r:2")),
+            ("r=r:2 file=a:1 variable=b:1", Some("r:2")),
+        ] {
+            let sources = sources(&format!("{line} file.url=r:1"));
+            let registry = sources.registry().unwrap();
+            assert_eq!(registry.map(|it| &*it.0), expected, "{line}");
+        }
+        let contradiction = sources("file=a:1 file.url=r:1 variable=b:1");
+        assert!(contradiction.registry().is_err());
+    }
+
+    #[test]
     fn the_file_goes_only_to_its_own_registry() {
         for (line, is_used) in [
-            ("r=http://r:1", true),
+            ("r=https://r:1", true),
+            ("r=http://localhost:1", true),
+            ("r=http://r:1", false),
             ("r=http://r:1/ file.url=http://r:1 file=a:1", true),
             ("r=http://r:2 file.url=http://r:1", false),
             ("X.url=http://r:2 file.url=http://r:1", false),

@@ -38,12 +38,13 @@ fn broker_with_groups() -> Broker {
 }
 
 #[test]
-fn kafkas_tool_changes_only_the_topic_of_that_name_if_there_is_one() {
+fn kafkas_tool_changes_only_the_topic_of_that_name() {
     let broker = Broker::start("--topic pay.eu --topic pay-eu --topic x1 --topic x2");
     broker.run("topics --alter --topic pay.eu --partitions 3");
     let other = broker.run("topics describe pay-eu");
     assert!(other.contains("PartitionCount: 1"), "{other}");
-    broker.run("topics --delete --topic pay.eu,x.");
+    broker.run("topics --delete --topic pay.eu,x.*");
+    broker.run("topics --delete --topic pay.eu --if-exists");
     assert_eq!(broker.run("topics list"), "pay-eu\n");
 }
 

@@ -1,6 +1,7 @@
 //! Topic name patterns, as Kafka's tools accept them for `--topic`.
 
 use anyhow::{Result, anyhow};
+use highwater_cluster::topic_name;
 use highwater_cluster_client::consumer::Subscription;
 use regex::Regex;
 
@@ -20,16 +21,16 @@ impl TopicPattern {
         Self::compile(&cleaned(raw), Vec::new())
     }
 
-    /// As [`new`](Self::new), but an alternative for which `is_name` holds matches only that topic, even if it has a
+    /// As [`new`](Self::new), but an alternative that is a valid topic name matches only that topic, even if it has a
     /// dot. Text in parentheses is always a regular expression.
-    pub(super) fn with_exact_names(raw: &str, is_name: impl Fn(&str) -> bool) -> Result<Self> {
+    pub(super) fn with_exact_names(raw: &str) -> Result<Self> {
         let pattern = cleaned(raw);
         let (mut opened, mut closed) = (0, 0);
         let (mut names, mut parts) = (Vec::new(), Vec::new());
         for part in pattern.split('|') {
             opened += part.matches('(').count();
             closed += part.matches(')').count();
-            if opened == closed && is_name(part) {
+            if opened == closed && topic_name::validate(part).is_ok() {
                 names.push(part.to_owned());
                 parts.push(part.replace('.', r"\."));
             } else {

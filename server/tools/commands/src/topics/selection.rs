@@ -1,7 +1,7 @@
 //! The topics that the options select.
 
 use anyhow::{Result, bail};
-use highwater_cluster::topic_name::{is_internal, validate};
+use highwater_cluster::topic_name::is_internal;
 use highwater_cluster_client::admin::{Cluster, TopicListing};
 use highwater_subjects::TOPIC as SCHEMAS_TOPIC;
 
@@ -34,7 +34,7 @@ pub(super) async fn to_change(
     cluster: &Cluster,
 ) -> Result<Vec<TopicListing>> {
     let raw = arguments.topic.as_deref().unwrap_or_default();
-    let pattern = TopicPattern::with_exact_names(raw, |text| validate(text).is_ok())?;
+    let pattern = TopicPattern::with_exact_names(raw)?;
     let mut topics = cluster.list_topics().await?;
     topics.retain(|TopicListing { name, .. }| {
         let is_spared =
@@ -72,14 +72,13 @@ fn select(
     arguments: &TopicsArguments,
     mut topics: Vec<TopicListing>,
 ) -> Result<(Vec<TopicListing>, Vec<Missing>)> {
-    let is_name = |text: &str| match arguments.style {
-        Style::Short => validate(text).is_ok(),
-        // Kafka's tool always reads a regular expression, and so deletes `pay-eu` along with `pay.eu`.
-        Style::Kafka => {
-            (arguments.delete || arguments.alter) && topics.iter().any(|topic| topic.name == text)
-        }
+    // Kafka's tool always reads a regular expression, and so deletes `pay-eu` along with `pay.eu`.
+    let takes_names = arguments.style == Style::Short || arguments.delete || arguments.alter;
+    let read = if takes_names {
+        TopicPattern::with_exact_names
+    } else {
+        TopicPattern::new
     };
-    let read = |raw| TopicPattern::with_exact_names(raw, is_name);
     let mut missing = Vec::new();
     if let Some(pattern) = arguments.topic.as_deref().map(read).transpose()? {
         for name in pattern.names() {

@@ -158,19 +158,24 @@ fn consume_reads_committed_records_and_names_an_open_transaction() {
     assert_eq!(printed(&kafkas).unwrap().lines().count(), 5);
 
     // A start after all records also lies after those that the transaction hides.
-    cluster.clear_requests();
-    let line = format!("consume t -b {server} -f %S -n 1 --since 2999-01-01");
-    let mut tail = Running::spawn(&mut highwater(&Vec::from_iter(line.split(' '))));
-    until("the tail has found its start", || {
-        let requests = cluster.requests();
-        requests
-            .iter()
-            .skip_while(|it| it.api != "ListOffsets")
-            .any(|it| it.api == "Fetch")
+    let tails = [("since", "--since 2999-01-01"), ("end", "-o end")].map(|(id, start)| {
+        let line = format!("consume t -b {server} -f %S -n 1 -X client.id={id} {start}");
+        let tail = Running::spawn(&mut highwater(&Vec::from_iter(line.split(' '))));
+        until("the tail has found its start", || {
+            let requests = cluster.requests();
+            let own = requests
+                .iter()
+                .filter(|it| it.client_id.as_deref() == Some(id));
+            own.skip_while(|it| it.api != "ListOffsets")
+                .any(|it| it.api == "Fetch")
+        });
+        tail
     });
     cluster.expire_transaction("a").unwrap();
     printed(&producer(6, "")).unwrap();
-    assert_eq!(tail.output().stdout, b"6");
+    for mut tail in tails {
+        assert_eq!(tail.output().stdout, b"6");
+    }
 }
 
 #[test]

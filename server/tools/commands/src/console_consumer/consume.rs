@@ -176,9 +176,11 @@ pub(crate) async fn run(
                     .read_last(count, &bounds.starts, &bounds.ends)
                     .await?
             }
-            (_, Some(start)) => selection
-                .consumer
-                .seek(&start.within(&bounds, plan.is_reset_chosen)),
+            (_, Some(start)) => {
+                selection
+                    .consumer
+                    .seek(&start.within(&bounds, plan.is_reset_chosen, exits))
+            }
             _ => {}
         }
         if until.is_some() {

@@ -65,12 +65,15 @@ pub(super) fn range(offsets: &[Offset]) -> Result<(Option<Start>, Option<i64>)> 
 
 impl Start {
     /// The first offset to read in each partition. Warns if some partitions lack the chosen one. An offset outside
-    /// the log means its nearer end, unless the user has set `auto.offset.reset`.
-    pub(super) fn within(self, bounds: &Bounds, is_reset_chosen: bool) -> Offsets {
+    /// the log means its nearer end, unless the user has set `auto.offset.reset`. A reader that `exits` counts back from an
+    /// open transaction, at which it will end.
+    pub(super) fn within(self, bounds: &Bounds, is_reset_chosen: bool, exits: bool) -> Offsets {
         let (mut offsets, mut outside) = (Offsets::new(), Vec::new());
-        for ((partition, &start), &end) in bounds.starts.iter().zip(bounds.ends.values()) {
+        for ((partition, &start), &stable) in bounds.starts.iter().zip(bounds.ends.values()) {
+            let end = stable.max(bounds.high_watermarks[partition]);
             let offset = match self {
                 Start::At(offset) => offset,
+                Start::BeforeEnd(count) if exits => stable.saturating_sub(count).max(start),
                 Start::BeforeEnd(count) => end.saturating_sub(count).max(start),
                 _ => start,
             };
@@ -81,11 +84,8 @@ impl Start {
             }
             let first = if is_reset_chosen {
                 offset
-            } else if offset > end.max(bounds.high_watermarks[partition]) {
-                // Not in an open transaction either, so the consumer would go back to the start.
-                end
             } else {
-                offset.max(start)
+                offset.min(end).max(start)
             };
             offsets.insert(partition.clone(), first);
         }

@@ -113,7 +113,10 @@ fn a_local_cluster_keeps_its_login_too() {
         running.stop();
     };
     start_and_stop(SASL);
+    let settings = || std::fs::read(dir.path().join("broker-1.properties")).unwrap();
+    let secured = settings();
     let refused = cluster("").run_to_end();
+    assert_eq!(settings(), secured);
     let said = stderr(&refused) + &String::from_utf8_lossy(&refused.stdout);
     assert!(
         !refused.status.success() && said.contains("last ran with a login"),

@@ -32,7 +32,7 @@ use highwater_web::{BrokerSite, WebSecurity, WebServer, WebSockets};
 
 pub use self::initial::InitialData;
 pub use self::pages::BrokerPages;
-use self::protections::Protections;
+pub use self::protections::Protections;
 #[cfg(not(feature = "schema-registry"))]
 pub use self::without_registry::LocalRegistry;
 #[cfg(not(feature = "schema-registry"))]

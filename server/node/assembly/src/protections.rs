@@ -45,7 +45,7 @@ type Ports = BTreeMap<String, BTreeSet<Protection>>;
 
 /// What a node's settings protect it with. This is the format of [`FILE`].
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Protections {
+pub struct Protections {
     authorizer: bool,
     /// All listeners, by name.
     listeners: Ports,
@@ -55,7 +55,10 @@ pub(crate) struct Protections {
 
 impl Protections {
     /// Those of `config`, unless the data directories remember more. Changes nothing on disk.
-    pub(crate) fn check(config: &DynamicConfig) -> Result<Self> {
+    ///
+    /// # Errors
+    /// When a protection is missing, and the settings do not allow that.
+    pub fn check(config: &DynamicConfig) -> Result<Self> {
         let (current, now) = (config.current(), Self::of(config));
         let mut objections = BTreeSet::new();
         for dir in identified(current.log_manager().all_dirs()) {

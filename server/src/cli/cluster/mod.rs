@@ -20,8 +20,9 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use anyhow::{Context as _, bail};
+use highwater_assembly::Protections;
 use highwater_broker::log_dirs;
-use highwater_config::{BrokerConfig, StaticConfig, parse_properties};
+use highwater_config::{BrokerConfig, DynamicConfig, StaticConfig, parse_properties};
 use highwater_storage::log_manager::is_in_use;
 
 pub(super) use self::arguments::ClusterArguments;
@@ -63,6 +64,7 @@ async fn run(options: &Options, data_dir: &Path) -> anyhow::Result<ExitCode> {
     let mut nodes = plan.nodes().map_err(anyhow::Error::msg)?;
     let secured = secure_nodes(options, data_dir, &mut nodes)?;
     check_place(&plan, &nodes)?;
+    check_protections(&nodes)?;
 
     std::fs::create_dir_all(data_dir)
         .with_context(|| format!("cannot create {}", data_dir.display()))?;
@@ -180,15 +182,30 @@ fn secure_nodes(
     };
     let mut secured = Secured::new(wanted, data_dir)?;
     for node in nodes {
-        let entries = parse_properties(node.properties.as_bytes())
-            .ok()
-            .context("an --override cannot be parsed")?;
-        let given = StaticConfig::from_entries(entries)?;
+        let given = settings_of(node)?;
         let added = secured.add_node(&given, &BrokerConfig::from_static(&given)?)?;
         node.properties += "# For --tls and --sasl. The last line of a key counts.\n";
         node.properties += &secure::properties(&added);
     }
     Ok(Some(secured))
+}
+
+fn settings_of(node: &NodePlan) -> anyhow::Result<StaticConfig> {
+    let entries = parse_properties(node.properties.as_bytes())
+        .ok()
+        .context("an --override cannot be parsed")?;
+    Ok(StaticConfig::from_entries(entries)?)
+}
+
+/// Each node checks this too, but by then the secured files are replaced, and new nodes run without the protection.
+fn check_protections(nodes: &[NodePlan]) -> anyhow::Result<()> {
+    for node in nodes {
+        // A node with invalid settings reports those itself.
+        if let Ok(config) = settings_of(node).and_then(|given| Ok(DynamicConfig::new(given)?)) {
+            Protections::check(&config).with_context(|| node.log_dir.display().to_string())?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether nobody listens on these ports. Else brokers that have theirs would wait for those that do not start.

@@ -62,6 +62,9 @@ fn text_is_utf8_unless_a_mark_or_an_option_says_otherwise() {
         let output = broker.try_with(&format!("produce {options}"), input);
         assert_refused(&output, &[cause, "--encoding NAME", "--raw"]);
     }
+    let mixed = [&utf16("\u{feff}Radom\r\n")[..], b"Kielce\r\n"].concat();
+    let output = broker.try_with("produce t", &mixed);
+    assert_refused(&output, &["line 2 is not UTF-16"]);
     broker.assert_fails("produce t --encoding ansi", "`ansi` is not supported");
     assert_eq!(broker.run("consume t -e"), "");
 
@@ -112,6 +115,22 @@ fn kafkas_tools_change_no_bytes_of_a_record() {
 }
 
 #[test]
+fn schemas_are_loaded_only_into_a_topic_that_keeps_them() {
+    let broker = Broker::start("--topic t");
+    let record = r#"{"key": "k", "value": "v"}"#;
+    broker.assert_says(
+        "produce _schemas -j",
+        record,
+        1,
+        &["cleanup.policy=compact"],
+    );
+    let server = broker.running.address("://");
+    let compact = "configs --alter --topic _schemas --add-config cleanup.policy=compact";
+    super::process::tool(&server, compact).unwrap();
+    broker.assert_says("produce _schemas -j", record, 0, &[]);
+}
+
+#[test]
 fn a_refused_record_gives_exit_code_1() {
     let broker = Broker::start("--topic t:max.message.bytes=1000");
     let server = broker.running.address("://");
@@ -128,7 +147,7 @@ fn a_refused_record_gives_exit_code_1() {
 fn an_export_is_written_in_the_order_of_its_offsets_or_not_at_all() {
     let broker = Broker::start("--topic t");
     for input in [export(&[1, 2, 0]), export(&[3, 2]) + &export(&[1, 0])] {
-        broker.assert_says("produce t -j", &input, 1, &["sort_by"]);
+        broker.assert_says("produce t -j", &input, 1, &["sort them by offset"]);
     }
     for input in [&export(&[2, 1, 3]), export(&[2, 1]).trim_end_matches(']')] {
         let output = broker.through_pipe("produce t -j", input.as_bytes());
@@ -180,7 +199,7 @@ fn a_starting_broker_has_the_same_rules_for_text_and_order() {
     }
     for (name, causes) in [
         ("towns", ["line 2 is not UTF-8", ":encoding=NAME"]),
-        ("mixed", ["from 2 to 0", "sort_by"]),
+        ("mixed", ["from 2 to 0", "sort them by offset"]),
     ] {
         let mut start = highwater(&["--port", "0", "--data-dir", "data", "--records", name]);
         assert_refused(&start.current_dir(&dir).run_to_end(), &causes);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use encoding_rs::mem::decode_latin1;
 use highwater_host::process_memory;
 use highwater_host::text::HAS_NUL;
-use memchr::{memchr, memchr_iter};
+use memchr::{memchr, memchr_iter, memmem};
 
 use crate::decoding::as_utf8;
 use crate::exports::is_of_kcat;
@@ -21,6 +21,9 @@ const MAX_JSON_BYTES: usize = 256 << 20;
 const COPIES: usize = 8;
 /// The same for a line of text, and where the user has asked for large records.
 const FEWEST_COPIES: usize = 4;
+
+/// What the end of a line becomes that `>>` has appended to a file in UTF-16, at an even offset. No character has it.
+const CR_LF_AS_UTF_16: &str = "\u{a0d}";
 
 pub type Warn = Arc<dyn Fn(&str) + Send + Sync>;
 
@@ -160,6 +163,14 @@ impl Pieces {
                 && self.objects.contents == Some(Contents::Records)
                 && is_of_kcat(&decode_latin1(piece.bytes))
         };
+        if encoding != Encoding::UTF_8
+            && memmem::find(piece.bytes, CR_LF_AS_UTF_16.as_bytes()).is_some()
+        {
+            return Err(io::Error::other(format!(
+                "line {} is not UTF-16 like the lines before it. Save it all in one encoding",
+                piece.line
+            )));
+        }
         let (at, cause, example) = match memchr(0, piece.bytes) {
             Some(at) => (at, HAS_NUL.to_owned(), "utf-16le"),
             None if valid == piece.bytes.len() || is_binary_of_kcat() => return Ok(()),

@@ -14,8 +14,8 @@ use crate::target::{Harm, Warning};
 use crate::{Entry, Target};
 
 const MAX_WATCHED_PARTITIONS: usize = 100_000;
-const HOW_TO_SORT: &str =
-    "load the output of `jq -s 'flatten | sort_by(.offset // .Offset | tonumber)' FILE` instead";
+const HOW_TO_SORT: &str = "sort them by offset with a tool that changes no number and no byte. `tac FILE` reverses \
+                           a file that has one record in each line";
 
 /// Where a record was when it was saved.
 #[derive(Clone, Copy)]

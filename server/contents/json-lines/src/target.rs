@@ -492,8 +492,10 @@ impl Target {
             ensure!(
                 self.loader != Loader::Produce,
                 Harm(format!(
-                    "Line {line}: {}. Raise retention.ms, or add --ignore timestamp to give them the current time",
-                    cause(&self.topic)
+                    "Line {line}: {}. Raise it with `highwater configs --alter --topic {} --add-config retention.ms=-1`, \
+                     or add --ignore timestamp to give them the current time",
+                    cause(&self.topic),
+                    self.topic
                 ))
             );
             self.warn(Warning::Timestamp, line, |topic| {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use highwater_cluster_client::admin::{Cluster, ResourceType, requests};
 use highwater_cluster_client::producer::Producer;
 use highwater_diagnosis::Client;
@@ -86,6 +86,13 @@ impl Work {
         let mut producer = self.begin().await?;
         target.partitions = producer.partition_count();
         let configs = configs(&producer, &self.arguments.topic).await?;
+        let deletes =
+            |(name, value): &(String, String)| name == "cleanup.policy" && value != "compact";
+        ensure!(
+            self.arguments.topic != TOPIC || !configs.iter().any(deletes),
+            "Retention would delete the schemas in {TOPIC}. First run `highwater configs --alter --topic {TOPIC} \
+             --add-config cleanup.policy=compact`."
+        );
         target.configure(
             configs.iter().map(|(name, value)| (&**name, &**value)),
             now_ms(),

@@ -83,6 +83,7 @@ pub use highwater_host::read_errors::{check_intact, write_intact};
 #[doc(hidden)]
 pub use highwater_types::Room;
 pub use highwater_types::log_config;
+pub use highwater_types::tags;
 pub use log::{
     AbortedTxn, AppendInfo, AppendOrigin, Log, LogRead, ProducerStateView, TimestampedOffset,
 };

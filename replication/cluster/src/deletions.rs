@@ -23,9 +23,6 @@ use super::delta::ClusterDelta;
 use super::image::{ClusterImage, ConfigResource};
 use super::records::MetadataRecord;
 
-/// The tagged field of AlterPartition that carries the deletions. In the response it has a byte for each of them, which
-/// is 1 if the deletion is recorded.
-pub const DELETIONS_TAG: i32 = 0x4858;
 /// The most deletions that one request carries.
 pub const MAX_DELETIONS: usize = 2000;
 
@@ -149,7 +146,7 @@ impl ClusterImage {
     }
 }
 
-/// Encodes the value of [`DELETIONS_TAG`] in a request.
+/// Encodes the value of `DELETIONS_TAG` in a request.
 pub fn encode_deletions(deletions: &[(PartitionKey, Deletion)]) -> Vec<u8> {
     let mut out = Vec::new();
     for ((topic, index), deletion) in deletions {
@@ -161,7 +158,7 @@ pub fn encode_deletions(deletions: &[(PartitionKey, Deletion)]) -> Vec<u8> {
     out
 }
 
-/// Reads the value of [`DELETIONS_TAG`] in a request, up to [`MAX_DELETIONS`].
+/// Reads the value of `DELETIONS_TAG` in a request, up to [`MAX_DELETIONS`].
 pub fn decode_deletions(bytes: &[u8]) -> Result<Vec<(PartitionKey, Deletion)>, ReadError> {
     let mut reader = Reader::new(bytes);
     let mut deletions = Vec::new();

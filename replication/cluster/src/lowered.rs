@@ -35,9 +35,6 @@ use super::records::MetadataRecord;
 use super::topic_name::{GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
 use super::topic_rules::{MIN_INSYNC_REPLICAS, ReplicationDefaults, TopicRules};
 
-/// The tagged field of a topic in CreateTopics that carries [`Wanted`], as text.
-pub const WANTED_TAG: i32 = 0x4857;
-
 const KEY_PREFIX: &str = "lowered.topic.";
 /// Ends the text of a [`Wanted`] that [is set](Wanted::is_set).
 const SET: &str = ":set";

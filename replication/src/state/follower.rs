@@ -28,12 +28,6 @@ use highwater_storage::LeaderEpoch;
 use super::leadership::LogOffsets;
 use super::truncation::{EpochEnd, FollowerLog, Truncation, truncation};
 
-/// The tagged field in which a follower's Fetch request names its log directories that are short of
-/// space. With it, a partition's limit of 0 bytes says that the follower has failed to append. The
-/// leader then waits no longer for that replica, and still sends it a single batch to try again with.
-#[doc(hidden)]
-pub const ROOM_TAG: i32 = 0x4857;
-
 /// The position from which a follower fetches, as its Fetch request states it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FetchPosition {

@@ -10,9 +10,6 @@
 use highwater_storage::BrokerId;
 use highwater_storage::log::{CopySource, Removals};
 
-/// The tagged field of a partition in a Fetch response that carries [`LeaderRemovals`].
-pub const REMOVALS_TAG: i32 = 0x4859;
-
 /// A follower that makes no progress is waited for about so many times `replica.lag.time.max.ms`.
 const LAGS_OF_PATIENCE: i64 = 10;
 
@@ -41,7 +38,7 @@ impl LeaderRemovals {
         whole_from: None,
     };
 
-    /// The value of [`REMOVALS_TAG`].
+    /// The value of `REMOVALS_TAG`.
     pub fn encode(&self) -> Vec<u8> {
         let fields = [
             self.below,
@@ -53,7 +50,7 @@ impl LeaderRemovals {
         fields.flat_map(i64::to_be_bytes).collect()
     }
 
-    /// Reads the value of [`REMOVALS_TAG`], to which a later release may append. `None` if it is too short.
+    /// Reads the value of `REMOVALS_TAG`, to which a later release may append. `None` if it is too short.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let field =
             |index: usize| Some(i64::from_be_bytes(*bytes.get(8 * index..)?.first_chunk()?));

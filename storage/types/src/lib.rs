@@ -10,6 +10,7 @@ pub mod log_config;
 pub mod primitives;
 pub mod replica_selector;
 pub mod settings;
+pub mod tags;
 
 pub use ids::{
     BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicIdParseError, TopicPartition,

@@ -35,7 +35,7 @@ pub(super) struct Followed {
     /// settings, and when it is removed.
     pub(super) woken: Arc<Notify>,
     /// The last append has failed for lack of space, descriptors or memory. Until one succeeds, the
-    /// fetches [tell the leader so](crate::state::follower::ROOM_TAG).
+    /// fetches [tell the leader so](highwater_storage::tags::ROOM_TAG).
     pub(super) is_blocked: AtomicBool,
     /// No answer has been carried out since the last error.
     is_set_back: AtomicBool,

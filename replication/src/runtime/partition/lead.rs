@@ -46,7 +46,7 @@ impl Partition {
     }
 
     /// Like [`read_for_follower`](Self::read_for_follower), for a follower that may have said that it
-    /// [cannot append](crate::state::follower::ROOM_TAG). If that one is behind, it leaves the ISR
+    /// [cannot append](highwater_storage::tags::ROOM_TAG). If that one is behind, it leaves the ISR
     /// at once. `answered_ms` is when the previous fetch on the follower's connection was answered.
     ///
     /// # Errors

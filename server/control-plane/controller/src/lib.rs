@@ -97,4 +97,4 @@ pub use reserve::Reserve;
 #[doc(hidden)]
 pub use scram_notes::{ScramNotes, jaas_users_features, sweep_deleted_users};
 pub use start::{Controller, ControllerSettings};
-pub use voter_set::{VOTERS_TAG, VoterChange, VoterChangeError, VoterSet};
+pub use voter_set::{VoterChange, VoterChangeError, VoterSet};

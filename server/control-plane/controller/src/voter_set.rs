@@ -7,9 +7,6 @@ use highwater_error_code::ErrorCode;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 
-/// The tagged field in which a Fetch response tells a broker the voters; far above the tags that Kafka assigns.
-pub const VOTERS_TAG: i32 = 0x4858;
-
 /// The controllers of the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct VoterSet {
@@ -28,14 +25,14 @@ impl VoterSet {
         self.voters.iter().any(|voter| voter.id == id)
     }
 
-    /// Encodes the voters and `is_dynamic` as the value of the tagged field [`VOTERS_TAG`].
+    /// Encodes the voters and `is_dynamic` as the value of the tagged field `VOTERS_TAG`.
     pub fn encode(&self) -> postcard::Result<Vec<u8>> {
         let voters = self.voters.iter();
         let voters = Vec::from_iter(voters.map(|voter| (voter.id, &voter.host, voter.port)));
         postcard::to_stdvec(&(voters, self.is_dynamic))
     }
 
-    /// Reads the value of [`VOTERS_TAG`].
+    /// Reads the value of `VOTERS_TAG`.
     pub fn decode(field: &[u8]) -> postcard::Result<Self> {
         let (voters, is_dynamic): (Vec<_>, _) = postcard::from_bytes(field)?;
         let voter = |(id, host, port)| QuorumVoter { id, host, port };

@@ -7,8 +7,9 @@ use highwater_storage::record_batch::{
     BATCH_HEADER_BYTES, BatchError, BatchHeader, Batches, RecordBatchBuilder, RecordReader,
     verify_crc,
 };
+use highwater_storage::tags::HISTORY_TAG;
 
-use super::{HISTORY_TAG, History, MetadataError};
+use super::{History, MetadataError};
 
 /// Control record types of KRaft's log.
 const LEADER_CHANGE: i16 = 2;

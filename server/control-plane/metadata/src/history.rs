@@ -8,8 +8,6 @@ use serde::{Deserialize, Serialize};
 
 use super::SnapshotId;
 
-/// The tagged field that carries a history in Kafka's messages; far above the tags that Kafka assigns.
-pub const HISTORY_TAG: i32 = 0x4857;
 /// What every message about lost or diverged metadata ends with.
 pub const RECOVERY_HINT: &str = "stop all nodes and rebuild the quorum from the most complete copy of the \
     metadata with `highwater recover-metadata` (see its --help)";
@@ -119,7 +117,7 @@ fn differ(one: Option<u32>, other: Option<u32>) -> bool {
     one.zip(other).is_some_and(|(one, other)| one != other)
 }
 
-/// What a controller adds to a Fetch response whose request has [`HISTORY_TAG`].
+/// What a controller adds to a Fetch response whose request has `HISTORY_TAG`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ControllerHistory {
     /// Whether it is the active controller.

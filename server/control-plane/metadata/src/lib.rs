@@ -19,7 +19,7 @@ mod unchecked_acls;
 
 pub use batch::{batches_from, data_batch, leader_change_batch};
 pub use error::MetadataError;
-pub use history::{ControllerHistory, HISTORY_TAG, History, RECOVERY_HINT};
+pub use history::{ControllerHistory, History, RECOVERY_HINT};
 pub use log::{MetadataLog, SnapshotSlice};
 pub use log_config::{metadata_log_config, metadata_topic_id, metadata_topic_partition};
 pub use publisher::{MetadataPublisher, MetadataSubscriber};

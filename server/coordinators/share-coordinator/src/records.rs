@@ -3,7 +3,8 @@
 use highwater_replication::primitives::{
     Prefix, ReadError, Reader, write_bytes, write_length, write_tagged_fields,
 };
-use highwater_share::{DeliveryState, LOG_EPOCHS_TAG, SharePartitionKey, StateBatch, StoredState};
+use highwater_share::{DeliveryState, SharePartitionKey, StateBatch, StoredState};
+use highwater_storage::tags::LOG_EPOCHS_TAG;
 use uuid::Uuid;
 
 use crate::operation::NO_STATE;

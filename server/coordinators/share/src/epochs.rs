@@ -13,9 +13,6 @@
 //!
 //! The logs diverge at offset 5. What the group has stored about the offsets from 5 on is about lost records.
 
-/// The tagged field in which Highwater's requests and share snapshots carry [`LogEpochs`].
-pub const LOG_EPOCHS_TAG: i32 = 0x4857;
-
 /// How many of a log's latest epochs are kept.
 const MAX_EPOCHS: usize = 1000;
 const ENTRY_BYTES: usize = 12;
@@ -53,7 +50,7 @@ impl LogEpochs {
         }]))
     }
 
-    /// The value of [`LOG_EPOCHS_TAG`]: an int32 and an int64 for each epoch.
+    /// The value of `LOG_EPOCHS_TAG`: an int32 and an int64 for each epoch.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.encoded_len());
         for entry in &self.0 {

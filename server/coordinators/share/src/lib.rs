@@ -13,7 +13,7 @@ mod persister;
 mod sessions;
 mod stored;
 
-pub use epochs::{LOG_EPOCHS_TAG, LogEpochs};
+pub use epochs::LogEpochs;
 pub use partition::{
     Acknowledgement, Acquired, Demand, GivenUp, Limits, LogBatch, SharePartition, Tally,
 };

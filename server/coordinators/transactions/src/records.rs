@@ -7,6 +7,7 @@ use highwater_replication::primitives::{
     Prefix, ReadError, Reader, write_bytes, write_length, write_null, write_tagged_fields,
 };
 use highwater_storage::TopicPartition;
+use highwater_storage::tags::ENDED_TAG;
 
 use crate::metadata::{ProducerIdAndEpoch, TransactionMetadata, TransactionState, TransactionalId};
 use crate::outcome::TxnOutcome;
@@ -19,7 +20,7 @@ const PREVIOUS_PRODUCER_ID: u32 = 0;
 const NEXT_PRODUCER_ID: u32 = 1;
 const CLIENT_TRANSACTION_VERSION: u32 = 2;
 /// Highwater's own tag, which others pass over: a list of partitions, and then an outcome for each.
-const ENDED: u32 = 0x4857;
+const ENDED: u32 = ENDED_TAG.unsigned_abs();
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RecordError {

@@ -1,14 +1,13 @@
 //! Asking the active controller for other in-sync replicas (KIP-497).
 
 use highwater_controller::ControllerHandle;
-use highwater_replication::cluster::deletions::{
-    DELETIONS_TAG, Deletion, PartitionKey, encode_deletions,
-};
+use highwater_replication::cluster::deletions::{Deletion, PartitionKey, encode_deletions};
 use highwater_replication::runtime::BoxFuture;
 use highwater_replication::runtime::alter_partition::{
     AlterPartition, AlterPartitionChannel, AlterPartitionChannelError, AlteredPartitionResponse,
 };
 use highwater_replication::state::alter_partition::{AlterPartitionError, AlteredPartition};
+use highwater_storage::tags::DELETIONS_TAG;
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
 use highwater_wire::kafka_names::error_text;
 use kafka_protocol::ResponseError;

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use highwater_types::tags::{DIAGNOSIS_TAG, UNOBSERVED_TAG};
 use highwater_wire::kafka_names::error_text;
 use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, FetchRequest};
 use serde::de::{DeserializeOwned, Error as _};
@@ -14,8 +15,6 @@ use crate::replicas::Selection;
 use crate::report::Report;
 use crate::stored::Place;
 
-/// Far above the tags of Apache Kafka, which counts from 0.
-const TAG: i32 = 10_075;
 /// How many topics a caller may name in [`Query::only_outages_of`], however long their names are.
 pub const MAX_QUERY_TOPICS: usize = 512;
 /// A parsed query takes up to ten times its size.
@@ -76,7 +75,7 @@ pub enum NoReport {
 /// The request for the report of the broker that it is sent to, in any version.
 pub fn request(query: &Query) -> DescribeClusterRequest {
     DescribeClusterRequest::default()
-        .with_unknown_tagged_field(TAG, json!(query).to_string().into())
+        .with_unknown_tagged_field(DIAGNOSIS_TAG, json!(query).to_string().into())
 }
 
 /// The report in the response to a [`request`].
@@ -87,13 +86,13 @@ pub fn report_of(response: &DescribeClusterResponse) -> Result<Report, NoReport>
     if response.error_code != 0 {
         return Err(NoReport::Refused(response.error_code));
     }
-    let field = response.unknown_tagged_fields.get(&TAG);
+    let field = response.unknown_tagged_fields.get(&DIAGNOSIS_TAG);
     Ok(serde_json::from_slice(field.ok_or(NoReport::Unsupported)?)?)
 }
 
 /// The query in a request, if it has one.
 pub fn query_of(request: &DescribeClusterRequest) -> Option<serde_json::Result<Query>> {
-    let field = request.unknown_tagged_fields.get(&TAG)?;
+    let field = request.unknown_tagged_fields.get(&DIAGNOSIS_TAG)?;
     if field.len() > MAX_QUERY_BYTES {
         let text = format!("the query is larger than {MAX_QUERY_BYTES} bytes");
         return Some(Err(serde_json::Error::custom(text)));
@@ -107,19 +106,21 @@ pub fn query_of(request: &DescribeClusterRequest) -> Option<serde_json::Result<Q
 /// If JSON cannot express the report.
 pub fn attach(report: &Report, response: &mut DescribeClusterResponse) -> serde_json::Result<()> {
     let field = serde_json::to_vec(report)?;
-    response.unknown_tagged_fields.insert(TAG, field.into());
+    response
+        .unknown_tagged_fields
+        .insert(DIAGNOSIS_TAG, field.into());
     Ok(())
 }
 
 /// Marks a fetch that a node sends on its own behalf, as for its console, so that it counts as no consumer's.
 pub fn unobserved(request: FetchRequest) -> FetchRequest {
-    request.with_unknown_tagged_field(TAG, Default::default())
+    request.with_unknown_tagged_field(UNOBSERVED_TAG, Default::default())
 }
 
 /// Whether a fetch has the mark of [`unobserved`].
 #[inline]
 pub fn is_unobserved(request: &FetchRequest) -> bool {
-    request.unknown_tagged_fields.contains_key(&TAG)
+    request.unknown_tagged_fields.contains_key(&UNOBSERVED_TAG)
 }
 
 /// Reads a list without the items of kinds that only a later release knows.

@@ -1,11 +1,7 @@
 //! Highwater's own tagged fields in an Envelope and its response. Apache Kafka ignores them, and sends none.
 
+use highwater_storage::tags::{EPOCH_TAG, OFFSET_TAG};
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
-
-/// In a request: the epoch of the controller that it is meant for.
-const EPOCH_TAG: i32 = 0x4857;
-/// In a response: the last offset that the controller has committed.
-const OFFSET_TAG: i32 = 0x4857;
 
 pub(super) fn with_epoch(envelope: EnvelopeRequest, epoch: i32) -> EnvelopeRequest {
     envelope.with_unknown_tagged_field(EPOCH_TAG, epoch.to_be_bytes().to_vec().into())

@@ -7,7 +7,7 @@ use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::runtime::leader_endpoint::{
     FetchPartition, FetchRequest, ReplicaOffset,
 };
-use highwater_replication::state::follower::ROOM_TAG;
+use highwater_storage::tags::ROOM_TAG;
 use highwater_storage::{BrokerId, LeaderEpoch};
 use kafka_protocol::messages::fetch_request::{self, FetchTopic, ForgottenTopic, ReplicaState};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};

@@ -7,8 +7,9 @@ use highwater_replication::runtime::leader_endpoint::{
     ReplicaOffset, TopicIdPartition,
 };
 use highwater_replication::state::follower::LeaderError;
-use highwater_replication::state::removals::{LeaderRemovals, REMOVALS_TAG};
+use highwater_replication::state::removals::LeaderRemovals;
 use highwater_replication::state::truncation::EpochEnd;
+use highwater_storage::tags::REMOVALS_TAG;
 use highwater_storage::{LeaderEpoch, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::PartitionData;

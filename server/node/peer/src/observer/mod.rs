@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use highwater_client::{Backoff, Client, ClientConfig};
-use highwater_controller::{QuorumView, Reserve, VOTERS_TAG, VoterSet};
+use highwater_controller::{QuorumView, Reserve, VoterSet};
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock::{self, Instant, now_ms};
 use highwater_host::task;
@@ -25,6 +25,7 @@ use highwater_metadata::{
     MetadataError, MetadataPublisher, MetadataReplica, RECOVERY_HINT, SnapshotId,
 };
 use highwater_replication::cluster::ClusterDelta;
+use highwater_storage::tags::VOTERS_TAG;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::protocol::{Encodable, StrBytes};

@@ -3,10 +3,11 @@
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use highwater_metadata::{ControllerHistory, HISTORY_TAG, SnapshotId};
+use highwater_metadata::{ControllerHistory, SnapshotId};
 use highwater_replication::cluster::topic_name::{
     CLUSTER_METADATA_TOPIC, CLUSTER_METADATA_TOPIC_ID,
 };
+use highwater_storage::tags::HISTORY_TAG;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use kafka_protocol::messages::fetch_snapshot_request::{

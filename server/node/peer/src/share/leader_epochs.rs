@@ -5,7 +5,8 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use highwater_replication::runtime::partition::Partition;
-use highwater_share::{LOG_EPOCHS_TAG, LogEpochs};
+use highwater_share::LogEpochs;
+use highwater_storage::tags::LOG_EPOCHS_TAG;
 use highwater_storage::{LeaderEpoch, TopicPartition};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::offset_for_leader_epoch_request::{

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use highwater_config::BrokerConfig;
 use highwater_replication::cluster::BrokerRegistration;
 use highwater_share::{
-    DeliveryState, Failure, LOG_EPOCHS_TAG, LogEpochs, SharePartitionKey, StateBatch, StoredState,
+    DeliveryState, Failure, LogEpochs, SharePartitionKey, StateBatch, StoredState,
 };
 use highwater_share_coordinator::{NO_STATE, Operation, Outcome, failure};
+use highwater_storage::tags::LOG_EPOCHS_TAG;
 use highwater_wire::messages::{
     Opaque, read_share_group_state_summary_request as summary,
     write_share_group_state_request as write,

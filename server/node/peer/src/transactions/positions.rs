@@ -4,11 +4,9 @@
 use bytes::{Buf, BufMut};
 use highwater_replication::primitives::Reader;
 use highwater_storage::TopicPartition;
+use highwater_storage::tags::{INHERITED_TAG, POSITIONS_TAG};
 use highwater_transactions::{TxnIdentity, TxnPosition};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
-
-const POSITIONS_TAG: i32 = 0x4857;
-const INHERITED_TAG: i32 = 0x4858;
 
 /// Adds a position for each of the partitions of `topic`, in their order.
 pub(super) fn with_positions(

@@ -8,6 +8,7 @@ import json
 import re
 import sys
 import zipfile
+from pathlib import Path
 from typing import Any
 
 APIS = [
@@ -34,12 +35,16 @@ APIS = [
 # Of these responses kafka-protocol has every version.
 COMPLETE = {"OffsetCommitResponse", "OffsetFetchResponse"}
 # Highwater's own tagged fields, by `Struct` or `Parent.Struct`.
-# Their tags are far from Apache Kafka's, which count from 0.
 OWN_FIELDS = {
-    "WritableTxnMarkerTopic": {"Stamp": 0x4857, "Outcomes": 0x4858},
-    "WritableTxnMarkerPartitionResult": {"Ended": 0x4857},
-    "BrokerHeartbeatRequest": {"LogEnds": 0x4858, "Intact": 0x4859, "Shortages": 0x485A},
-    "ReadStateSummaryData.PartitionData": {"LogEpochs": 0x4857},
+    "WritableTxnMarkerTopic": ["Stamp", "Outcomes"],
+    "WritableTxnMarkerPartitionResult": ["Ended"],
+    "BrokerHeartbeatRequest": ["LogEnds", "Intact", "Shortages"],
+    "ReadStateSummaryData.PartitionData": ["LogEpochs"],
+}
+# The table of Highwater's tags, in which `LogEnds` is `LOG_ENDS_TAG`.
+TAGS_FILE = Path(__file__).resolve().parents[5] / "storage/types/src/tags.rs"
+OWN_TAGS = {
+    name.title().replace("_", ""): int(tag, 0) for name, tag in re.findall(r"(\w+)_TAG = (\w+)", TAGS_FILE.read_text())
 }
 TYPES = {
     "bool": "bool",
@@ -90,9 +95,9 @@ def field_line(field: Schema, present: range, valid: range) -> str:
 
 def structs(name: str, fields: list[Schema], valid: range, parent: str = "") -> list[str]:
     """The lines of a struct, and then those of the structs in it."""
-    if tags := OWN_FIELDS.get(f"{parent}.{name}") or OWN_FIELDS.get(name):
+    if names := OWN_FIELDS.get(f"{parent}.{name}") or OWN_FIELDS.get(name):
         own = {"type": "Opaque", "versions": "0+", "nullableVersions": "0+", "default": "null"}
-        fields = [*fields, *({"name": key, "tag": tag, **own} for key, tag in tags.items())]
+        fields = [*fields, *({"name": key, "tag": OWN_TAGS[key], **own} for key in names)]
     plain: list[str] = []
     tagged: list[str] = []
     nested: list[str] = []

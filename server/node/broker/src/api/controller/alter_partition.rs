@@ -7,9 +7,8 @@ use highwater_replication::cluster::ClusterError;
 use highwater_replication::cluster::alter_partition::{
     IsrProposal, IsrProposalResult, alter_partition,
 };
-use highwater_replication::cluster::deletions::{
-    DELETIONS_TAG, decode_deletions, record_deletions,
-};
+use highwater_replication::cluster::deletions::{decode_deletions, record_deletions};
+use highwater_storage::tags::DELETIONS_TAG;
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_partition_request::PartitionData as Proposed;

@@ -6,12 +6,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_controller::VOTERS_TAG;
 use highwater_error_code::ErrorCode;
 use highwater_host::{clock, task};
 use highwater_metadata as metadata;
-use highwater_metadata::{ControllerHistory, HISTORY_TAG, MetadataLog};
+use highwater_metadata::{ControllerHistory, MetadataLog};
 use highwater_network::RequestContext;
+use highwater_storage::tags::{HISTORY_TAG, VOTERS_TAG};
 use highwater_storage::{LeaderEpoch, Log, ReadError};
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;

@@ -8,9 +8,10 @@ use highwater_controller::{ServerConfigRules, topic_defaults};
 use highwater_diagnosis::About;
 use highwater_network::{ListenerKind, RequestContext};
 use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics};
-use highwater_replication::cluster::lowered::{WANTED_TAG, Wanted};
+use highwater_replication::cluster::lowered::Wanted;
 use highwater_replication::cluster::{ClusterImage, ConfigMap, topic_name};
 use highwater_storage::TopicId;
+use highwater_storage::tags::WANTED_TAG;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::{

@@ -5,7 +5,7 @@ use highwater_diagnosis::About;
 use highwater_host::random;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::read::{PartitionRead, ReadIsolation};
-use highwater_replication::state::removals::REMOVALS_TAG;
+use highwater_storage::tags::REMOVALS_TAG;
 use highwater_wire::ResponseBody;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::{

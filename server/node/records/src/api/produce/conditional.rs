@@ -8,12 +8,12 @@ use bytes::{Buf as _, BufMut as _};
 use highwater_authorizer::{Authorizer, Purpose, Resource};
 use highwater_network::RequestContext;
 pub use highwater_replication::state::conditional::Condition;
+use highwater_storage::tags::CONDITION_TAG;
 use highwater_storage::{BrokerId, LeaderEpoch};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{ApiKey, ProduceRequest};
 
 const ACKS: i16 = -2;
-const CONDITION_TAG: i32 = 0x4857;
 
 /// The error for a batch whose condition does not hold.
 pub const CONFLICT: ResponseError = ResponseError::OffsetOutOfRange;

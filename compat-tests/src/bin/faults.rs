@@ -49,7 +49,7 @@ struct Arguments {
     /// In place of faults, so many rolling restarts.
     #[arg(long)]
     rolling_restarts: Option<u32>,
-    /// In place of faults, rolling upgrades from this binary of an earlier release: with listed and with formatted
+    /// In place of faults, rolling upgrades from this binary of 0.1.35 or later: with listed and with formatted
     /// voters, and with the active controller first and last.
     #[arg(long, value_name = "BINARY", conflicts_with_all = ["product", "seconds", "longest_fault_seconds", "seed", "fault", "rolling_restarts"])]
     upgrade_from: Option<PathBuf>,

@@ -300,12 +300,16 @@ fn is_heard_by_the_quorum(cluster: &Cluster, node: i32, name: &str) -> bool {
     const PING: u8 = 4;
     const PONG: u8 = 6;
     let id = cluster.metadata(node, &[]).unwrap().cluster_id.unwrap();
-    let sender_and_target = [node % 3 + 1, node].map(|id| id as u8);
+    // The id of no controller, so that the receiver does not take the made-up profile for a peer's.
+    let sender = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1];
+    // An empty history, and an empty profile.
+    let rest = [0; 26];
     let ping = [
         &[id.len() as u8],
         id.as_bytes(),
-        &sender_and_target,
-        &[PING],
+        &sender,
+        &[node as u8, PING],
+        &rest,
     ]
     .concat();
     // Its header has no room for a client id.

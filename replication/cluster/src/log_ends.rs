@@ -29,7 +29,7 @@ pub fn log_ends_feature() -> FeatureRange {
 }
 
 impl BrokerRegistration {
-    /// Whether this broker sends log end reports. Kafka's brokers and earlier releases do not.
+    /// Whether this broker sends log end reports. Kafka's brokers do not.
     pub(super) fn reports_log_ends(&self) -> bool {
         self.features.iter().any(|range| range.name == FEATURE)
     }

@@ -24,7 +24,7 @@ pub struct LeaderRemovals {
     pub(crate) clean_below: i64,
     /// No replica is to remove a tombstone or marker from this offset on.
     pub(crate) limit: i64,
-    /// A copy that reaches this offset is a whole table. Releases before 0.1.21 do not say.
+    /// A copy that reaches this offset is a whole table. `None` from Apache Kafka.
     pub(crate) whole_from: Option<i64>,
 }
 
@@ -59,7 +59,7 @@ impl LeaderRemovals {
             version: field(1)? as u64,
             clean_below: field(2)?,
             limit: field(3)?,
-            whole_from: field(4),
+            whole_from: Some(field(4)?),
         })
     }
 

@@ -93,15 +93,7 @@ fn a_copy_does_not_go_on_unchecked_with_another_version_of_the_leaders_log() {
 fn the_field_may_grow_but_not_shrink() {
     let bytes = [LEADER.encode(), vec![1]].concat();
     assert_eq!(LeaderRemovals::decode(&bytes), Some(LEADER));
-    let of_earlier_release = LeaderRemovals {
-        whole_from: None,
-        ..LEADER
-    };
-    assert_eq!(
-        LeaderRemovals::decode(&bytes[..32]),
-        Some(of_earlier_release)
-    );
-    assert_eq!(LeaderRemovals::decode(&bytes[..31]), None);
+    assert_eq!(LeaderRemovals::decode(&bytes[..39]), None);
 }
 
 #[test]
@@ -175,7 +167,7 @@ fn the_outdated_log_is_needed_until_the_copy_is_a_whole_table() {
         (30, Some(40), 50, Some(KeepUntil(40))),
         // A whole table that is older than the outdated log does not replace it.
         (8, Some(3), 50, Some(KeepUntil(10))),
-        // A leader of an earlier release may have compacted all that is committed.
+        // A leader of Apache Kafka may have compacted all that is committed.
         (30, None, 50, Some(KeepUntil(50))),
         (30, None, 30, None),
         // The high watermark of a new leader lags, or the election was unclean.

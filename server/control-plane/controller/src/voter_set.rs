@@ -73,9 +73,6 @@ pub enum VoterChangeError {
     /// No voter has this id and directory, or it is the last one.
     #[error("{0}")]
     NotFound(String),
-    /// A voter runs an earlier release.
-    #[error("{0}")]
-    Unsupported(String),
     /// The request can never be granted.
     #[error("{0}")]
     Invalid(String),
@@ -90,7 +87,6 @@ impl ErrorCode for VoterChangeError {
             Self::NotLeader => ResponseError::NotLeaderOrFollower,
             Self::Duplicate(_) => ResponseError::DuplicateVoter,
             Self::NotFound(_) => ResponseError::VoterNotFound,
-            Self::Unsupported(_) => ResponseError::UnsupportedVersion,
             Self::Invalid(_) => ResponseError::InvalidRequest,
             Self::TimedOut(_) => ResponseError::RequestTimedOut,
         }

@@ -32,7 +32,7 @@ pub enum Operation {
     Read {
         /// The epoch of the partition leader that asks.
         leader_epoch: i32,
-        /// The epochs of its log. Apache Kafka and earlier releases send none.
+        /// The epochs of its log. Apache Kafka sends none.
         epochs: Option<LogEpochs>,
     },
     /// WriteShareGroupState.

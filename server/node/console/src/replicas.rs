@@ -31,7 +31,6 @@ pub(crate) async fn of_page(
             None => report.restrict(&Viewer {
                 user: "",
                 may_describe: &|resource| matches!(resource, Resource::Topic(_)),
-                reads_masks: false,
                 mask_key: None,
             }),
         }

@@ -6,20 +6,11 @@ use highwater_diagnosis::groups::{GroupReport, Member};
 
 use crate::cluster::Cluster;
 
-/// Whether the rules had all that they need from these brokers. Earlier releases and full reports leave things out.
+/// Whether the rules had all that they need from these brokers. Full reports leave things out.
 pub fn is_thorough(reports: &[Report]) -> bool {
     let cluster = Cluster::of(reports);
-    reports.iter().all(|report| {
-        let mut groups = report.groups.groups.iter();
-        let mut logs = report
-            .traffic
-            .iter()
-            .flat_map(|traffic| &traffic.logs)
-            .flat_map(|logs| &logs.partitions);
-        report.outages.is_some()
-            && logs.all(|log| log.ends.is_some())
-            && groups.all(|group| is_covered(&cluster, group))
-    })
+    let mut groups = reports.iter().flat_map(|report| &report.groups.groups);
+    groups.all(|group| is_covered(&cluster, group))
 }
 
 fn is_covered(cluster: &Cluster<'_>, group: &GroupReport) -> bool {

@@ -4,12 +4,11 @@
 //! and writes, how far they are, and what they wait for. [`examine`] draws conclusions from the same reports.
 //!
 //! A wrong cause is worse than none. So each rule lists the ordinary causes of its evidence, and either tells them
-//! apart or names them all; its [`Severity`] says how sure it is. Three things are easy to get wrong:
+//! apart or names them all; its [`Severity`] says how sure it is. Two things are easy to get wrong:
 //!
 //! - A client id identifies nobody, because most clients keep their library's default. Different ids only rule out.
 //! - A report may lack what its caller may not see, so a conclusion about one group must not rest on the absence of
 //!   another.
-//! - A broker of an earlier release reports no traffic and no details of groups.
 //!
 //! Nothing here uses I/O, a clock or a lock.
 

@@ -19,7 +19,7 @@ use crate::{Cause, Finding, MAX_ALIKE, Severity, Symptom};
 
 /// The outages of topics by the newest metadata that any broker has.
 pub(crate) fn of_topics(reports: &[Report]) -> &[TopicOutage] {
-    let all = reports.iter().flat_map(|report| &report.outages);
+    let all = reports.iter().map(|report| &report.outages);
     let newest = all.max_by_key(|outages| outages.metadata_offset);
     newest.map_or(&[], |outages| &outages.topics)
 }
@@ -67,7 +67,7 @@ fn trouble_of(partition: &PartitionReplicas) -> Trouble {
 fn no_controller(reports: &[Report]) -> Option<Finding> {
     let told = reports
         .iter()
-        .filter_map(|report| Some((report.broker, report.outages.as_ref()?)));
+        .map(|report| (report.broker, &report.outages));
     let (without, with): (Vec<_>, Vec<_>) = told.partition(|(_, outages)| outages.lacks_controller);
     let controllers = match without.first()?.1.voters.as_slice() {
         [] => "the controllers".to_owned(),
@@ -194,7 +194,7 @@ pub(crate) fn reasons_and_remedies(
     sentences
 }
 
-/// For brokers of an earlier release, and for a topic for whose replicas the reports had no room.
+/// For a topic for whose replicas the reports had no room.
 fn without_replicas(reports: &[Report], trouble: Trouble, missing: &BTreeSet<i32>) -> Sentences {
     let is_running = |id: &&i32| reports.iter().any(|report| report.broker == **id);
     let stopped = brokers(missing.iter().filter(|id| !is_running(id)));
@@ -254,20 +254,11 @@ fn of_topic(cluster: &Cluster<'_>, outage: &TopicOutage) -> Option<Finding> {
     let mut sentences =
         reasons_and_remedies(cluster, &outage.topic, outage.trouble, &outage.missing);
     if outage.trouble == Trouble::NoLeader {
-        let mut examined = cluster
+        let examined = cluster
             .partitions_of(&outage.topic)
             .iter()
             .filter(|partition| partition.leader.is_none())
             .count();
-        // Brokers of an earlier release do not say who has the complete log.
-        if cluster
-            .reports
-            .iter()
-            .all(|report| report.replicas.is_none())
-        {
-            sentences.extend(advice::election(&outage.topic, &outage.partitions));
-            examined = outage.partitions.len();
-        }
         sentences.extend((examined < outage.count).then(advice::again));
     }
     sentences.extend([
@@ -341,7 +332,7 @@ mod tests {
             ..Outages::default()
         };
         Report {
-            outages: Some(outages),
+            outages,
             ..Report::default()
         }
     }
@@ -370,7 +361,7 @@ mod tests {
         ] {
             let mut report = leaderless(1, &["t"], None);
             report.broker = 1;
-            report.outages.as_mut().unwrap().topics[0].missing = BTreeSet::from_iter(missing);
+            report.outages.topics[0].missing = BTreeSet::from_iter(missing);
             let change = &examine(&[report], &Scope::default()).findings[0].change;
             assert!(change.starts_with(advice), "{change}");
         }
@@ -415,7 +406,6 @@ mod tests {
                 may_describe: &|resource| {
                     matches!(resource, Resource::Topic("own") | Resource::Group("own"))
                 },
-                reads_masks: true,
                 mask_key: None,
             });
             assert_eq!(named(&[report], None, None), expected);

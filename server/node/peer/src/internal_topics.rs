@@ -243,8 +243,8 @@ impl ClusterSize {
             // A smaller cluster is no error.
             let _ = timeout_at(self.started + STARTUP_WINDOW, complete).await;
         }
-        // Stopped and cordoned brokers count: they are expected back, and a controller of Apache Kafka or of an
-        // earlier release never raises a replication factor.
+        // Stopped and cordoned brokers count: they are expected back, and a controller of Apache Kafka
+        // never raises a replication factor.
         let brokers = self.metadata.image().brokers().len();
         brokers.clamp(1, DEFAULT_REPLICATION_FACTOR) as i16
     }

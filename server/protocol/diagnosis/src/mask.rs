@@ -7,7 +7,6 @@
 //!   guessed id.
 //! - `id` has twelve bits of an unkeyed hash, but only for the member of a group. It links the member to the viewer's own
 //!   clients, which are not masked. It reveals nothing, because DescribeGroups gives the same viewer the member's id.
-//!   Brokers of 0.1.22 send this hash for every client, and tools of 0.1.22 know no other.
 
 use ring::hmac;
 
@@ -50,10 +49,10 @@ impl Client {
     }
 
     /// The mask of a group's member.
-    pub(crate) fn masked_member(&self, key: Option<&MaskKey>) -> Self {
+    pub(crate) fn masked_member(&self, key: &MaskKey) -> Self {
         Self {
             id: self.unkeyed_hash(),
-            ..key.map(|key| self.masked(key)).unwrap_or_default()
+            ..self.masked(key)
         }
     }
 

@@ -20,7 +20,7 @@ pub struct Outages {
     pub metadata_offset: i64,
     /// The node has not heard from an active controller for longer than a controller may be silent.
     pub lacks_controller: bool,
-    /// How long ago it last heard from one. `None` if never, and from a broker of 0.1.25.
+    /// How long ago it last heard from one. `None` if never.
     pub silence_ms: Option<u64>,
     /// The controllers that vote.
     pub voters: Vec<i32>,

@@ -19,7 +19,6 @@ const MAX_CLIENTS: usize = 2_000;
 
 /// One broker's answer. Releases exchange it, so a new field needs a default.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct Report {
     pub broker: i32,
     /// How long the broker has been recording.
@@ -40,16 +39,15 @@ pub struct Report {
     /// For topics that were lately created automatically, another with almost the same name.
     pub lookalikes: BTreeMap<String, String>,
     pub listeners: Vec<ListenerState>,
-    /// `None` from a broker of a release before 0.1.22.
+    /// `None` if the query asks [only for outages](crate::Query::only_outages_of).
     pub traffic: Option<Traffic>,
     /// For topics that the broker has tried to create on demand, the controller's reason against it.
     pub uncreatable: BTreeMap<String, String>,
-    /// `None` from a broker of release 0.1.24 or earlier.
-    pub outages: Option<Outages>,
+    pub outages: Outages,
     /// The answers to [`Query::places`](crate::Query::places).
     #[serde(deserialize_with = "known_items")]
     pub stored: Vec<Stored>,
-    /// `None` from a broker of release 0.1.32 or earlier.
+    /// `None` if the query asks only for outages, and [selects](crate::Query::replicas) none.
     pub replicas: Option<Replicas>,
     pub certificates: Vec<Certificate>,
     /// The caller may add the reports of fenced brokers here. They serve no clients, so only their replicas count.
@@ -126,9 +124,7 @@ pub struct Viewer<'a> {
     /// The principal, such as `User:alice`.
     pub user: &'a str,
     pub may_describe: &'a dyn Fn(Resource<'_>) -> bool,
-    /// See [`Query::reads_masks`](crate::Query::reads_masks).
-    pub reads_masks: bool,
-    /// `None` unless the viewer [reads keyed masks](crate::Query::reads_keyed_masks).
+    /// `None` unless the viewer [reads masks](crate::Query::reads_keyed_masks).
     pub mask_key: Option<&'a MaskKey>,
 }
 
@@ -159,7 +155,7 @@ impl Viewer<'_> {
 
     /// What the viewer gets in place of the member of a group that it may describe.
     pub(crate) fn mask_of_member(&self, member: &Client) -> Option<Client> {
-        (self.reads_masks).then(|| member.masked_member(self.mask_key))
+        self.mask_key.map(|key| member.masked_member(key))
     }
 
     pub(crate) fn hide_member(&self, member: &mut Option<Client>) {
@@ -264,9 +260,7 @@ impl Report {
         if let Some(traffic) = &mut self.traffic {
             traffic.restrict(viewer);
         }
-        if let Some(outages) = &mut self.outages {
-            outages.restrict(viewer);
-        }
+        self.outages.restrict(viewer);
         if let Some(replicas) = &mut self.replicas {
             replicas.restrict(viewer);
         }

@@ -13,7 +13,7 @@ pub struct Traffic {
     pub cursors: Vec<Cursor>,
     /// Whether every open connection has a cursor for each partition that it has fetched.
     pub has_all_cursors: bool,
-    /// Whose cursors are missing. `None` if they are too many to list, and from a broker of 0.1.22.
+    /// Whose cursors are missing. `None` if they are too many to list.
     pub untracked: Option<Vec<Untracked>>,
     pub writers: Vec<Writer>,
     /// Whether `writers` has every open connection with each topic that it has written to.
@@ -132,8 +132,8 @@ pub struct LogRange {
     /// Whether a transaction was aborted near the end. Known only if somebody reads it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_aborts: bool,
-    /// Earlier values of `stable_end`. `None` from a broker of 0.1.25 or earlier.
-    pub ends: Option<Vec<Sample>>,
+    /// Earlier values of `stable_end`.
+    pub ends: Vec<Sample>,
 }
 
 impl Traffic {

@@ -28,15 +28,15 @@ pub struct Query {
     pub group: Option<String>,
     /// The topic whose readers, writers and groups come first if a report has no room for all.
     pub topic: Option<String>,
-    /// Whether the caller knows the mask of a group's member. If not, a member that it may not see has no client.
+    /// Only a broker of 0.1.35 reads it, and needs it to equal `reads_keyed_masks`.
     pub reads_masks: bool,
-    /// The same for masks under a [`MaskKey`](crate::MaskKey), which all other hidden clients have.
+    /// Whether a client that the caller may not see gets a [mask](crate::MaskKey). If not, it is left out.
     pub reads_keyed_masks: bool,
     /// Whether to list the connected clients. No rule needs them.
     pub with_clients: bool,
     /// Asks for nothing but the outages of the quorum and of these topics, which is cheap enough to repeat.
     pub only_outages_of: Option<BTreeSet<String>>,
-    /// Also asks what is stored at those of these places that the broker leads. A broker of 0.1.25 does not say.
+    /// Also asks what is stored at those of these places that the broker leads.
     pub places: Vec<Place>,
     /// Also asks for the replicas of these partitions. A full report has those of the partitions that are not healthy.
     pub replicas: Option<Selection>,
@@ -64,7 +64,7 @@ impl Query {
 /// Why a response has no report.
 #[derive(Debug, thiserror::Error)]
 pub enum NoReport {
-    #[error("it is not a broker of Highwater 0.1.19 or later")]
+    #[error("it is not a broker of Highwater 0.1.35 or later")]
     Unsupported,
     #[error("it refused the request: {}", error_text(*.0))]
     Refused(i16),

@@ -43,7 +43,6 @@ impl Authorizer {
         report.restrict(&Viewer {
             user: ctx.session.principal(),
             may_describe: &may_describe,
-            reads_masks: query.reads_masks,
             mask_key: mask_key.as_ref(),
         });
     }

@@ -205,13 +205,12 @@ async fn ping_all(node: &Arc<Node>) -> Round {
             continue;
         };
         named.extend(answer.leader);
-        match answer.status {
-            Some(status) if status.id == roster.id() => round.has_remote_server &= id != ANY_NODE,
-            Some(status) => {
-                named.extend(status.addresses.iter().cloned());
-                round.answers.push(status);
-            }
-            None => {}
+        let status = answer.status;
+        if status.id == roster.id() {
+            round.has_remote_server &= id != ANY_NODE;
+        } else {
+            named.extend(status.addresses.iter().cloned());
+            round.answers.push(status);
         }
     }
 }

@@ -18,7 +18,7 @@ use super::log_store::LogStore;
 use super::message::Message;
 use super::types::{LogId, QuorumTypes, epoch_of};
 
-/// The part of a request after its envelope. Earlier releases neither send nor read it.
+/// The part of a request after its envelope.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Trailer {
     /// The history of the sender's metadata log.

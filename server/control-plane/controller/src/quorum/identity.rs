@@ -80,14 +80,12 @@ pub(super) struct LogStatus {
     pub(super) knows_asker: bool,
     /// Whether the controller is the active one.
     pub(super) leads: bool,
-    /// The controller's own address. Only earlier releases read it.
+    /// The controller's own address. It is not read, but the encoding has no way to leave a field out.
     pub(super) address: Address,
     /// The addresses of the voters and running controllers that it knows, by Raft id. Filled only in the answer to a
     /// ping.
     pub(super) addresses: Vec<(u64, Address)>,
-    /// The Raft id that is stored in the log, even if the log is a copy and may not use it. It is encoded after the
-    /// struct, where earlier releases do not look.
-    #[serde(skip)]
+    /// The Raft id that is stored in the log, even if the log is a copy and may not use it.
     pub(super) stored_id: Option<u64>,
 }
 

@@ -1,7 +1,7 @@
 //! The members of the quorum: what the log stores about each controller, and questions about a membership.
 //!
-//! Earlier releases store only ids in a membership. A [`Member`] is therefore encoded as nothing, and its [`Details`]
-//! follow the record or message that holds the membership, where those releases do not look.
+//! The stored logs of early releases have only ids in a membership. A [`Member`] is therefore encoded as nothing, and
+//! its [`Details`] follow the record or message that holds the membership.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ pub(super) type DetailsById = BTreeMap<u64, Details>;
 /// Host and port of a controller listener.
 pub(super) type Address = (String, u16);
 
-/// A voter or learner. It has no details until it has answered a leader, and both run a release that stores them.
+/// A voter or learner. It has no details until it has answered a leader.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "()", into = "()")]
 pub(crate) struct Member(pub(super) Option<Details>);

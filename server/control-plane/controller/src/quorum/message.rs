@@ -4,6 +4,8 @@
 //! The body of a request is an [`Envelope`], a history [`Trailer`](super::history_check::Trailer) and a [`SenderInfo`].
 //! Each release reads as many parts of a request or answer as it knows, so a new part goes at the end.
 
+use std::io::{self, ErrorKind};
+
 use bytes::{BufMut, Bytes, BytesMut};
 use openraft::EntryPayload;
 use openraft::entry::RaftPayload as _;
@@ -12,7 +14,6 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
     VoteRequest, VoteResponse,
 };
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::identity::LogStatus;
@@ -88,7 +89,7 @@ impl Message {
     }
 }
 
-/// The last part of a request. Earlier releases neither send nor read it.
+/// The last part of a request.
 #[derive(Serialize, Deserialize)]
 pub(super) struct SenderInfo {
     pub(super) profile: Profile,
@@ -98,58 +99,30 @@ pub(super) struct SenderInfo {
     pub(super) details: Vec<DetailsById>,
 }
 
-/// What an answer reports about the controller that sent it. An earlier release leaves out parts.
-#[derive(Default)]
+/// What follows an [`Answer`]: what the controller reports about itself and about the leader that it knows.
+#[derive(Serialize, Deserialize)]
 pub(super) struct Responder {
-    pub(super) profile: Option<Profile>,
+    pub(super) profile: Profile,
     pub(super) leader: Option<(u64, Address)>,
-    pub(super) status: Option<LogStatus>,
-    /// Whether it [calls its leader](super::reach).
-    pub(super) calls_leader: bool,
+    pub(super) status: LogStatus,
 }
 
-/// Encodes `answer`, followed by what this node reports about itself and about the leader that it knows.
-pub(super) fn encode_answer(
-    answer: &Answer,
-    profile: &Profile,
-    leader: Option<(u64, Address)>,
-    status: &LogStatus,
-) -> postcard::Result<Vec<u8>> {
+pub(super) fn encode_answer(answer: &Answer, responder: &Responder) -> postcard::Result<Vec<u8>> {
+    // Without it, a leader of 0.1.35 would not expect this node to call it.
     let calls_leader = true;
-    postcard::to_stdvec(&(
-        answer,
-        (profile, leader),
-        status,
-        status.stored_id,
-        calls_leader,
-    ))
+    postcard::to_stdvec(&(answer, responder, calls_leader))
 }
 
-/// The inverse of [`encode_answer`]. It accepts the shorter answers of earlier releases.
-pub(super) fn decode_answer(bytes: &[u8]) -> postcard::Result<(Answer, Responder)> {
-    let (answer, rest) = postcard::take_from_bytes(bytes)?;
-    let (sender, rest) = take_optional::<(Profile, Option<(u64, Address)>)>(rest)?;
-    let (status, rest) = take_optional::<LogStatus>(rest)?;
-    let (stored_id, rest) = take_optional::<Option<u64>>(rest)?;
-    let stored_id = stored_id.flatten();
-    let (profile, leader) = sender.unzip();
-    let responder = Responder {
-        profile,
-        leader: leader.flatten(),
-        status: status.map(|it| LogStatus { stored_id, ..it }),
-        calls_leader: take_optional(rest)?.0.unwrap_or(false),
-    };
-    Ok((answer, responder))
-}
-
-/// Decodes a part that earlier releases do not send, so `None` if `bytes` is empty. Also returns the bytes after it.
-pub(super) fn take_optional<T: DeserializeOwned>(
-    bytes: &[u8],
-) -> postcard::Result<(Option<T>, &[u8])> {
-    if bytes.is_empty() {
-        return Ok((None, bytes));
+/// The inverse of [`encode_answer`]. A refusal becomes an error of the kind `PermissionDenied`. No [`Responder`] is
+/// read after it, because a sender without rights is told none.
+pub(super) fn decode_answer(bytes: &[u8]) -> io::Result<(Answer, Responder)> {
+    match postcard::take_from_bytes(bytes).map_err(io::Error::other)? {
+        (Answer::Refused(reason), _) => Err(io::Error::new(ErrorKind::PermissionDenied, reason)),
+        (answer, rest) => Ok((
+            answer,
+            postcard::from_bytes(rest).map_err(io::Error::other)?,
+        )),
     }
-    postcard::take_from_bytes(bytes).map(|(part, rest)| (Some(part), rest))
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -180,4 +153,46 @@ pub(super) fn request_frame(body: &[u8]) -> Bytes {
     frame.put_i16(-1);
     frame.put_slice(body);
     frame.freeze()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_is_encoded_as_by_0_1_35() {
+        let responder = Responder {
+            profile: Profile {
+                address: ("a".to_owned(), 9),
+                directory_id: [7; 16],
+                listed: Ids::from([1]),
+                may_vote: true,
+            },
+            leader: None,
+            status: LogStatus {
+                id: 2,
+                address: ("a".to_owned(), 9),
+                stored_id: Some(3),
+                ..LogStatus::default()
+            },
+        };
+        let parts: [&[u8]; 6] = [
+            b"\x06",
+            b"\x01a\x09",
+            &[7; 16],
+            b"\x01\x01\x01\0",
+            b"\x02\0\0\0\0\0\0\0\0\0\x01a\x09\0",
+            b"\x01\x03\x01",
+        ];
+        let bytes = encode_answer(&Answer::Ping, &responder).expect("encoded");
+        assert_eq!(bytes, parts.concat());
+        let (_, decoded) = decode_answer(&bytes).expect("decoded");
+        assert_eq!(decoded.status, responder.status);
+    }
+
+    #[test]
+    fn a_refusal_needs_no_responder() {
+        let error = decode_answer(b"\x05\x02no").err().expect("refused");
+        assert_eq!(error.kind(), ErrorKind::PermissionDenied);
+    }
 }

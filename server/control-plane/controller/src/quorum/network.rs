@@ -28,8 +28,6 @@ pub(super) struct QuorumClient {
     pub(super) target: u64,
     /// A fixed address to call. Without one, the roster is asked for each new connection.
     address: Option<Address>,
-    /// What the peer reported about itself in its last answer.
-    responder: Responder,
     /// The open connection and its address. It is taken out during a request, so that a cancelled request drops it, and
     /// a late answer cannot be mistaken for the next one.
     connection: Option<(Connection, Address)>,
@@ -43,7 +41,6 @@ impl QuorumClient {
             node: Arc::clone(node),
             target,
             address,
-            responder: Responder::default(),
             connection: None,
         }
     }
@@ -51,8 +48,8 @@ impl QuorumClient {
     /// Pings the peer, which thereby learns of this node, and returns what it reports about itself. Times out after a
     /// lease.
     pub(super) async fn ping(mut self) -> io::Result<Responder> {
-        timeout(self.node.lease.limit(), self.call(Message::Ping)).await??;
-        Ok(self.responder)
+        let (_, responder) = timeout(self.node.lease.limit(), self.ask(Message::Ping)).await??;
+        Ok(responder)
     }
 
     /// Sends entries or a heartbeat, and records the answer for the lease and for DescribeQuorum. Fails if the follower
@@ -68,13 +65,7 @@ impl QuorumClient {
             Answer::AppendEntries(response) => response,
             other => return Err(unexpected(&other)),
         };
-        let Node {
-            lease,
-            roster,
-            reach,
-            ..
-        } = &*self.node;
-        reach.on_answer(self.target, self.responder.calls_leader);
+        let Node { lease, roster, .. } = &*self.node;
         match &mut response {
             // The peer may remember an election that this node won before it lost its disk. That must not make this
             // node the leader now.
@@ -97,9 +88,14 @@ impl QuorumClient {
         Ok(response)
     }
 
-    /// Sends `message` and returns the answer. Logs when the peer stops or starts answering, and marks its process as
-    /// gone if the connection is refused.
+    /// Sends `message` and returns the answer.
     pub(super) async fn call(&mut self, message: Message) -> io::Result<Answer> {
+        Ok(self.ask(message).await?.0)
+    }
+
+    /// Sends `message`. Logs when the peer stops or starts answering, and marks its process as gone if the connection
+    /// is refused.
+    async fn ask(&mut self, message: Message) -> io::Result<(Answer, Responder)> {
         let result = self.try_call(message).await;
         let (node, failure) = (&self.node, result.as_ref().err());
         let name = match (&self.address, self.target) {
@@ -120,7 +116,7 @@ impl QuorumClient {
 
     /// Sends `message` with this node's history and profile, and decodes the answer. If a reused connection fails, it
     /// retries once on a new one. A refusal becomes an error of the kind `PermissionDenied`.
-    async fn try_call(&mut self, message: Message) -> io::Result<Answer> {
+    async fn try_call(&mut self, message: Message) -> io::Result<(Answer, Responder)> {
         let Node { roster, view, .. } = &*self.node;
         let trailer = Trailer::of(&message, view.metadata_log(), &self.node.store);
         let sender = SenderInfo {
@@ -154,14 +150,11 @@ impl QuorumClient {
             result => result?,
         };
         view.counters().on_response(answer.len());
-        let (answer, responder) = decode_answer(&answer).map_err(io::Error::other)?;
-        if let Answer::Refused(reason) = answer {
-            // The connection is dropped: the address may be that of another node by now.
-            return Err(io::Error::new(ErrorKind::PermissionDenied, reason));
-        }
+        // After a refusal the connection is dropped: the address may be that of another node by now.
+        let (answer, responder) = decode_answer(&answer)?;
         roster.on_answer(self.target, &address, &responder);
-        (self.responder, self.connection) = (responder, Some((connection, address)));
-        Ok(answer)
+        self.connection = Some((connection, address));
+        Ok((answer, responder))
     }
 
     /// Opens a connection to the peer within one lease, and returns it with the address that was dialled.

@@ -46,8 +46,8 @@ pub(super) struct Situation {
     pub(super) membership: Membership,
     /// Whether the membership is entry 0, which each node writes itself and so never receives from the leader.
     pub(super) is_first_entry: bool,
-    /// The running controllers, the leader included. A controller of an earlier release has no profile.
-    pub(super) live: BTreeMap<u64, Option<Profile>>,
+    /// The running controllers, the leader included.
+    pub(super) live: BTreeMap<u64, Profile>,
     /// The members that have nearly all of the log.
     pub(super) caught_up: Ids,
     /// The members that have not answered for half a lease.
@@ -95,7 +95,7 @@ impl Situation {
             return stays.then(|| Step::SetVoters(goal.clone()));
         }
         if is_alone(&self.membership, self.leader) {
-            if self.live.values().flatten().count() < 2 {
+            if self.live.len() < 2 {
                 return None;
             }
             if !self.is_compacted {
@@ -186,19 +186,8 @@ impl Situation {
         Err(Verdict::Refuse(VoterChangeError::NotFound(text)))
     }
 
-    /// Why the voters cannot change to `goal` now, if anything prevents it: a voter runs a release that cannot change
-    /// voters, or no majority of `goal` is running and caught up.
+    /// Why the voters cannot change to `goal` now, unless a majority of it is running and caught up.
     fn against_voters(&self, goal: &Ids) -> Option<Verdict> {
-        let is_outdated = |id: &u64| match self.live.get(id) {
-            Some(profile) => profile.is_none(),
-            None => goal.contains(id) && self.details(*id).is_none(),
-        };
-        if let Some(id) = self.membership.voter_ids().find(is_outdated) {
-            return Some(Verdict::Refuse(VoterChangeError::Unsupported(format!(
-                "Controller {} must be upgraded to a release that supports changing the voters.",
-                node_id(id)
-            ))));
-        }
         let ready = Ids::from_iter(goal.iter().copied().filter(|id| self.is_ready(*id)));
         (!is_majority(std::slice::from_ref(goal), &ready)).then(|| {
             Verdict::Wait(format!(
@@ -275,7 +264,6 @@ impl Situation {
         let mut members = self.membership.nodes().count();
         let mut changed = DetailsById::new();
         for (id, profile) in &self.live {
-            let Some(profile) = profile else { continue };
             if self.membership.get_node(id).is_none() {
                 if members >= MAX_MEMBERS {
                     continue;
@@ -307,13 +295,13 @@ impl Situation {
             .live
             .iter()
             .filter(move |(id, _)| node_id(**id) == node);
-        live.filter_map(|(id, profile)| Some((*id, profile.as_ref()?)))
+        live.map(|(id, profile)| (*id, profile))
     }
 
     /// What the controller with the Raft id `id` reports about itself, such as its address and voter list; `None` if it
     /// is not running.
     fn profile(&self, id: u64) -> Option<&Profile> {
-        self.live.get(&id)?.as_ref()
+        self.live.get(&id)
     }
 
     /// The address and directory id that the membership stores for the Raft id `id`, if any.

@@ -37,8 +37,6 @@ const MAX_DOUBLINGS: u32 = 8;
 pub(super) struct Reach {
     /// When each member last sent a request, by Raft id.
     called_at: Mutex<BTreeMap<u64, Instant>>,
-    /// The peers whose last answer was that of an earlier release, which does not call its leader.
-    never_calling: Mutex<Ids>,
     /// Whether this node has stepped down because it was not reached, and no member has called since.
     is_deaf: AtomicBool,
 }
@@ -52,22 +50,12 @@ impl Reach {
         self.is_deaf.store(false, Ordering::Relaxed);
     }
 
-    /// Records whether the follower `id`, which has just answered, is one that calls its leader.
-    pub(super) fn on_answer(&self, id: u64, calls_leader: bool) {
-        let mut never_calling = self.never_calling.lock();
-        if calls_leader {
-            never_calling.remove(&id);
-        } else {
-            never_calling.insert(id);
-        }
-    }
-
     /// The last time at which a majority of each set of `voters` reached the leader `own`, and at least `elected_at`.
     fn reached_at(&self, own: u64, voters: &[Ids], elected_at: Instant) -> Instant {
-        let (called_at, never_calling) = (self.called_at.lock(), self.never_calling.lock());
+        let called_at = self.called_at.lock();
         let now = clock::now();
         let of_voter = |id: &u64| match called_at.get(id) {
-            _ if *id == own || never_calling.contains(id) => now,
+            _ if *id == own => now,
             at => at.map_or(elected_at, |at| elected_at.max(*at)),
         };
         let of_majority = |set: &Ids| {
@@ -266,12 +254,8 @@ mod tests {
         reach.called_at.lock().insert(3, at(2));
         assert_eq!(reach.reached_at(1, &five, elected_at), at(2));
         assert_eq!(reach.reached_at(1, &five, at(3)), at(3));
-        reach.on_answer(4, false);
-        assert_eq!(
-            reach.reached_at(1, &five, elected_at),
-            at(5),
-            "4 never calls"
-        );
+        reach.called_at.lock().insert(4, at(7));
+        assert_eq!(reach.reached_at(1, &five, elected_at), at(5));
         let joint = [five[0].clone(), Ids::from([1, 3])];
         assert_eq!(reach.reached_at(1, &joint, elected_at), at(2));
         assert!(reach.reached_at(1, &[Ids::from([1])], elected_at) >= at(9));

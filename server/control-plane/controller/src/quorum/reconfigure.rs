@@ -168,7 +168,7 @@ impl Reconfigurer {
             };
         }
         let mut live = roster.live();
-        live.insert(metrics.id, Some(roster.profile()));
+        live.insert(metrics.id, roster.profile());
         let near_end = metrics.last_log_index.unwrap_or(0).saturating_sub(MAX_LAG);
         let caught_up = metrics.replication.iter().flatten().filter(|(_, matched)| {
             *matched >= stored.log_id() && matched.is_some_and(|it| it.index >= near_end)

@@ -1,7 +1,7 @@
 //! Why a controller refuses a quorum request.
 //!
 //! A refusal travels as its text, in [`Answer::Refused`]. The sender logs that text, and searches it for the two hints
-//! to choose the log level. The sender may run an earlier release, so the texts are part of the wire format.
+//! to choose the log level. The sender may run another release, so the texts are part of the wire format.
 
 use highwater_metadata::RECOVERY_HINT;
 

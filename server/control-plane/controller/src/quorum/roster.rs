@@ -62,8 +62,7 @@ pub(super) struct OwnId {
 
 struct Heard {
     at: Instant,
-    /// `None` for a peer of an earlier release, which sends no profile.
-    profile: Option<Profile>,
+    profile: Profile,
     can_write: bool,
 }
 
@@ -181,12 +180,12 @@ impl Roster {
     /// Records a request from the peer `id`. It is ignored while that id is live at another address: a second process
     /// with the same id must not divert the traffic of the first.
     pub(super) fn on_message(&self, id: u64, profile: Profile) {
-        let is_taken = self.state.lock().heard.get(&id).is_some_and(|heard| {
-            let known = heard.profile.as_ref();
-            self.is_live(heard) && known.is_some_and(|known| known.address != profile.address)
-        });
+        let is_taken =
+            self.state.lock().heard.get(&id).is_some_and(|heard| {
+                self.is_live(heard) && heard.profile.address != profile.address
+            });
         if !is_taken {
-            self.on_heard(id, Some(profile), None);
+            self.on_heard(id, profile, None);
         }
     }
 
@@ -198,13 +197,14 @@ impl Roster {
             state.reached.insert(id, address.clone());
         }
         drop(state);
-        let status = responder.status.as_ref();
-        let (id, can_write) = (status.map_or(id, |it| it.id), status.map(|it| it.can_write));
-        self.on_heard(id, responder.profile.clone(), can_write);
+        let Responder {
+            profile, status, ..
+        } = responder;
+        self.on_heard(status.id, profile.clone(), Some(status.can_write));
     }
 
     /// Marks the peer `id` as live, stores what it reported, and notifies `news` if the leader may have to act on it.
-    fn on_heard(&self, id: u64, profile: Option<Profile>, can_write: Option<bool>) {
+    fn on_heard(&self, id: u64, profile: Profile, can_write: Option<bool>) {
         let mut state = self.state.lock();
         if id == state.id || id == ANY_NODE {
             return;
@@ -218,9 +218,10 @@ impl Roster {
             can_write: can_write.or(known.map(|it| it.can_write)).unwrap_or(true),
         };
         // An admitted peer may have asked under another id before. Forget that id, or it would be made a learner.
-        if let Some(admitted) = heard.profile.as_ref().filter(|it| it.may_vote) {
-            let is_asking = |known: &Profile| !known.may_vote && known.address == admitted.address;
-            (state.heard).retain(|_, known| !known.profile.as_ref().is_some_and(is_asking));
+        if heard.profile.may_vote {
+            let address = &heard.profile.address;
+            (state.heard)
+                .retain(|_, known| known.profile.may_vote || known.profile.address != *address);
         }
         state.heard.insert(id, heard);
         if state.heard.len() > MAX_HEARD
@@ -250,7 +251,7 @@ impl Roster {
     }
 
     /// The peers that were heard within `live_for`, by Raft id, with their profiles.
-    pub(super) fn live(&self) -> BTreeMap<u64, Option<Profile>> {
+    pub(super) fn live(&self) -> BTreeMap<u64, Profile> {
         let state = self.state.lock();
         let live = state.heard.iter().filter(|(_, heard)| self.is_live(heard));
         live.map(|(id, heard)| (*id, heard.profile.clone()))
@@ -298,7 +299,7 @@ impl Roster {
         let voters = state.membership.voter_ids();
         let voters = voters.filter_map(|id| Some((id, self.address_in(&state, id)?)));
         let live = state.heard.iter().filter(|(_, heard)| self.is_live(heard));
-        let live = live.filter_map(|(id, it)| Some((*id, it.profile.as_ref()?.address.clone())));
+        let live = live.map(|(id, it)| (*id, it.profile.address.clone()));
         voters.chain(live).collect()
     }
 
@@ -330,7 +331,7 @@ impl Roster {
         if id == state.id {
             return vec![own_address(&self.settings)];
         }
-        let heard = || Some(state.heard.get(&id)?.profile.as_ref()?.address.clone());
+        let heard = || Some(state.heard.get(&id)?.profile.address.clone());
         let stored = || Some(state.membership.get_node(&id)?.0.as_ref()?.address.clone());
         let listed = listed_address(&self.settings, node_id(id));
         let reported = heard().or_else(stored);

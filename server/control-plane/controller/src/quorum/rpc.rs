@@ -22,8 +22,7 @@ use super::event::QuorumEvent;
 use super::history_check::{Trailer, conflict, lacks_committed};
 use super::member::entry_bytes;
 use super::message::{
-    ANY_NODE, Answer, Envelope, Message, QUORUM_API_VERSION, SenderInfo, encode_answer,
-    take_optional,
+    ANY_NODE, Answer, Envelope, Message, QUORUM_API_VERSION, Responder, SenderInfo, encode_answer,
 };
 use super::node::Node;
 use super::reconfigure::{Request, unknown_outcome};
@@ -150,9 +149,7 @@ impl QuorumServer {
 
     /// Decodes the parts of a request, processes it, and encodes the answer together with this node's status.
     async fn respond(&self, body: &[u8]) -> postcard::Result<Vec<u8>> {
-        let (envelope, rest) = postcard::take_from_bytes::<Envelope>(body)?;
-        let (trailer, rest) = take_optional(rest)?;
-        let (sender, _) = take_optional(rest)?;
+        let (envelope, trailer, sender): (Envelope, _, _) = postcard::from_bytes(body)?;
         let (asker, is_ping) = (envelope.sender, matches!(envelope.message, Message::Ping));
         let answer = self.answer(envelope, trailer, sender).await;
         let Node { roster, view, .. } = &*self.node;
@@ -161,7 +158,12 @@ impl QuorumServer {
             status.addresses = roster.addresses();
         }
         let answer = answer.unwrap_or_else(Answer::from);
-        let response = encode_answer(&answer, &roster.profile(), roster.leader(), &status)?;
+        let responder = Responder {
+            profile: roster.profile(),
+            leader: roster.leader(),
+            status,
+        };
+        let response = encode_answer(&answer, &responder)?;
         view.counters().on_served(body.len(), response.len());
         Ok(response)
     }
@@ -171,8 +173,8 @@ impl QuorumServer {
     async fn answer(
         &self,
         mut envelope: Envelope,
-        trailer: Option<Trailer>,
-        sender: Option<SenderInfo>,
+        trailer: Trailer,
+        sender: SenderInfo,
     ) -> Result<Answer, Refusal> {
         let Node {
             roster, cluster_id, ..
@@ -188,18 +190,14 @@ impl QuorumServer {
         if node_id(envelope.target) != own && !is_for_any {
             return Err(Refusal::OtherNode { own });
         }
-        if let Some(trailer) = trailer
-            && let Some(veto) = self.check_history(&envelope, trailer).await?
-        {
+        if let Some(veto) = self.check_history(&envelope, trailer).await? {
             return Ok(veto);
         }
         self.node
             .reach
             .on_request(envelope.sender, &roster.membership());
-        if let Some(sender) = sender {
-            envelope.message.restore(sender.details);
-            roster.on_message(envelope.sender, sender.profile);
-        }
+        envelope.message.restore(sender.details);
+        roster.on_message(envelope.sender, sender.profile);
         // A message for a former Raft id of this node must not reach openraft: this log cannot answer for that one.
         let raft = self.raft().filter(|_| envelope.target == roster.id());
         match (envelope.message, raft) {

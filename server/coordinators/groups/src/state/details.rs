@@ -143,7 +143,7 @@ impl GroupShard {
             let ages = member.owned.iter().flat_map(|owned| {
                 (owned.partitions.iter()).filter_map(|index| unchanged_ms(&owned.topic, *index))
             });
-            member.standstill_ms = Some(ages.fold(details.state_age_ms, u64::min));
+            member.standstill_ms = ages.fold(details.state_age_ms, u64::min);
             shorten(&mut member.owned);
         }
         shorten(&mut details.unowned);
@@ -204,7 +204,7 @@ impl GroupShard {
                 topics: some_names(stored.topics_of(member)),
                 partitions: owned.clone().count(),
                 owned: by_name(owned, &cluster.image),
-                standstill_ms: None,
+                standstill_ms: 0,
                 silent_ms,
                 is_overdue: silent_ms > patience_ms,
                 session_timeout_ms,
@@ -309,7 +309,7 @@ impl Group {
             topics: some_names(topics.iter()),
             partitions: owned.len(),
             owned: by_name(owned.iter(), image),
-            standstill_ms: None,
+            standstill_ms: 0,
             silent_ms,
             // The client chooses its interval, which should be at most a third of its session timeout.
             is_overdue: silent_ms > session_timeout_ms / 2,

@@ -39,7 +39,7 @@ impl<'a> Reporter<'a> {
             None => self.of_clients(query).await,
         };
         report.broker = broker.controller.broker_id().0;
-        report.outages = Some(outages);
+        report.outages = outages;
         if query.only_outages_of.is_none() || query.replicas.is_some() {
             report.replicas = Some(aside::run(|| {
                 replicas::report(broker, query.replicas.as_ref())

@@ -81,15 +81,13 @@ pub fn facts(reports: &[Report], scope: &Scope) -> Vec<Section> {
         sections.extend(view.section());
     }
     for report in reports {
-        let broker = report.broker;
-        left_out.extend(match &report.traffic {
-            None => Some(format!(
-                "The readers, writers and members at broker {broker}, whose release does not report them."
-            )),
-            Some(_) => (untracked(report).iter())
-                .any(|it| it.topic.as_deref().is_none_or(|it| topics.contains(it)))
-                .then(|| format!("Some readers at broker {broker}, which has more than it tracks.")),
-        });
+        let mut untracked = untracked(report).iter();
+        if untracked.any(|it| it.topic.as_deref().is_none_or(|it| topics.contains(it))) {
+            let broker = report.broker;
+            left_out.push(format!(
+                "Some readers at broker {broker}, which has more than it tracks."
+            ));
+        }
     }
     sections.extend((!left_out.is_empty()).then(|| Section::new("Left out", left_out)));
     sections

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use highwater_diagnosis::groups::{Fetched, GroupEvent, GroupReport, Reader, Reading};
+use highwater_diagnosis::groups::{GroupEvent, GroupReport, Reading};
 use highwater_diagnosis::text::quoted;
 use highwater_diagnosis::traffic::{Cursor, Origin};
 use highwater_diagnosis::{About, Client, Event, RECENT_MS};
@@ -19,8 +19,7 @@ use crate::{Finding, Severity};
 /// The start of a connection in a partition that had records.
 struct Start<'a> {
     client: Option<&'a Client>,
-    /// `None` from a broker that reports no cursors.
-    cursor: Option<&'a Cursor>,
+    cursor: &'a Cursor,
     /// See [`Topic::predecessors`].
     predecessors: Vec<&'a Cursor>,
     age_ms: u64,
@@ -49,7 +48,7 @@ impl<'a> Start<'a> {
         };
         Some(Self {
             client: cursor.client.as_ref(),
-            cursor: Some(cursor),
+            cursor,
             predecessors: topic.predecessors(cursor).collect(),
             age_ms: start.age_ms,
             is_at_end: start.origin == Origin::End || start.offset >= start.log_end,
@@ -60,38 +59,13 @@ impl<'a> Start<'a> {
         })
     }
 
-    fn of_note(reader: &'a Reader) -> Option<Self> {
-        let Reading::AskedForEnd {
-            has_records: true,
-            has_grown,
-            is_only_query,
-        } = reader.reading
-        else {
-            return None;
-        };
-        (reader.fetched != Fetched::Never).then(|| Self {
-            client: reader.client.as_ref(),
-            cursor: None,
-            predecessors: Vec::new(),
-            age_ms: reader.first_age_ms,
-            is_at_end: is_only_query || reader.fetched == Fetched::Nothing,
-            has_asked_for_end: is_only_query,
-            has_records: has_grown || reader.fetched == Fetched::Records,
-            is_topic_read: reader.is_topic_read,
-            closed_age_ms: reader.closed_age_ms,
-        })
-    }
-
     /// Whether it cannot be the start of a consumer for which `group` had no offset.
     fn may_be_from_commit(&self, group: &GroupReport) -> bool {
-        match self.cursor {
-            Some(cursor) => commit(group, &cursor.topic, cursor.partition).is_some_and(|it| {
-                let is_older = it.unchanged_ms > self.age_ms;
-                let has_got_there = self.is_at_end && !self.has_asked_for_end && self.has_records;
-                is_older || has_got_there
-            }),
-            None => group.commit_age_ms.is_some() && !self.has_asked_for_end,
-        }
+        commit(group, &self.cursor.topic, self.cursor.partition).is_some_and(|it| {
+            let is_older = it.unchanged_ms > self.age_ms;
+            let has_got_there = self.is_at_end && !self.has_asked_for_end && self.has_records;
+            is_older || has_got_there
+        })
     }
 
     /// Whether it goes on where a member of `group` had stopped, as with offsets that are stored elsewhere.
@@ -125,11 +99,6 @@ pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
     for (name, topic) in cluster.topics() {
         let own = (topic.cursors.iter()).filter_map(|it| Start::of_cursor(it, topic));
         starts.entry(name).or_default().extend(own);
-    }
-    for report in cluster.reports.iter().filter(|it| it.traffic.is_none()) {
-        for reader in &report.groups.readers {
-            (starts.entry(&reader.topic).or_default()).extend(Start::of_note(reader));
-        }
     }
     let (mut findings, mut explained) = (Vec::new(), Vec::new());
     for event in cluster.events_of(GroupEvent::NoOffset) {
@@ -223,9 +192,10 @@ fn of_new_group(
 
 /// Watching the end of a topic is common, so this never counts.
 fn of_anybody(cluster: &Cluster<'_>, topic: &str, start: &Start<'_>) -> Option<Finding> {
-    let cursor = start
-        .cursor
-        .filter(|_| start.is_at_end && start.predecessors.is_empty())?;
+    if !start.is_at_end || !start.predecessors.is_empty() {
+        return None;
+    }
+    let cursor = start.cursor;
     let may_have_resumed = || {
         let mut groups = cluster.groups();
         groups.any(|group| may_belong(cursor, group) && start.may_be_from_commit(group))

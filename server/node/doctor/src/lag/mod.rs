@@ -113,11 +113,9 @@ pub(crate) fn of_group<'a>(cluster: &Cluster<'a>, group: &'a GroupReport) -> Vec
 fn busy_age_ms(own: &[Lag<'_>]) -> Option<u64> {
     let (first, member) = (own.first()?, own.first()?.member?);
     if first.group.hides_topics || own.len() < member.partitions {
-        return member.standstill_ms.or(first.details.progress_age_ms);
+        return Some(member.standstill_ms);
     }
-    let busy = own
-        .iter()
-        .filter(|lag| lag.waited_ms() >= SETTLE_MS || lag.log.ends.is_none());
+    let busy = own.iter().filter(|lag| lag.waited_ms() >= SETTLE_MS);
     busy.filter_map(|lag| Some(lag.commit?.unchanged_ms)).min()
 }
 
@@ -254,7 +252,7 @@ impl<'a> Lag<'a> {
             Status::NoMembers
         } else if let Some(stall) = self.stall(busy_age_ms) {
             Status::Stalled(stall)
-        } else if self.log.ends.is_some() && self.waited_ms() < usual_ms {
+        } else if self.waited_ms() < usual_ms {
             Status::CaughtUp
         } else {
             rates.map_or(Status::Behind, Status::FallingBehind)
@@ -274,11 +272,10 @@ impl<'a> Lag<'a> {
             Reader::Absent => self.still_ms(),
             reader => reader.cursor().map_or(0, |cursor| cursor.fetch_age_ms),
         };
-        let waited_ms = match (self.waited_ms(), &self.log.ends) {
-            (least_ms, None) => least_ms.max(stopped_ms),
-            (least_ms @ ..LASTING_MS, _) => least_ms,
+        let waited_ms = match self.waited_ms() {
+            least_ms @ ..LASTING_MS => least_ms,
             // Older samples are sparse, so by the least time a stall would be found late, and then come and go.
-            (least_ms, _) => self
+            least_ms => self
                 .ends
                 .most_beyond_ms(self.offset)
                 .clamp(least_ms, least_ms.saturating_mul(3)),

@@ -22,7 +22,7 @@ impl Series {
             offset: log.stable_end,
             age_ms: 0,
         };
-        Self([&[latest], log.ends.as_deref().unwrap_or_default()].concat())
+        Self([&[latest], &log.ends[..]].concat())
     }
 
     /// For at least how long it has been beyond `offset`.

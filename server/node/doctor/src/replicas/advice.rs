@@ -178,7 +178,7 @@ fn can_spare(cluster: &Cluster<'_>, leader: i32) -> bool {
                     && status.broker != leader)
         })
     });
-    let mut quorums = cluster.reports.iter().flat_map(|report| &report.outages);
+    let mut quorums = cluster.reports.iter().map(|report| &report.outages);
     !is_another_lost
         && !quorums.any(|quorum| {
             quorum.lacks_controller || (quorum.voters.len() < 3 && quorum.voters.contains(&leader))

@@ -152,8 +152,7 @@ impl<'a> Brokers<'a> {
                 }
             }
         }
-        let lacks_controller =
-            |report: &&Report| (report.outages.iter()).any(|outages| outages.lacks_controller);
+        let lacks_controller = |report: &&Report| report.outages.lacks_controller;
         Self {
             answering: with_fenced(reports).map(|report| report.broker).collect(),
             without_controller: reports

@@ -82,10 +82,10 @@ impl World {
             };
             Report {
                 broker,
-                outages: Some(Outages {
+                outages: Outages {
                     topics: outages.clone().collect(),
                     ..Outages::default()
-                }),
+                },
                 replicas: Some(Replicas {
                     topics: self
                         .topics

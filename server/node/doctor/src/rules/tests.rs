@@ -265,7 +265,6 @@ fn a_viewer_learns_no_name_that_it_may_not_describe() {
         report.restrict(&Viewer {
             user,
             may_describe,
-            reads_masks: true,
             mask_key: Some(&MaskKey::new(b"secret")),
         });
         let sent = serde_json::to_string(&report).unwrap();
@@ -373,7 +372,6 @@ fn a_user_learns_that_it_was_denied_and_nothing_of_the_denials_of_others() {
         report.restrict(&Viewer {
             user,
             may_describe,
-            reads_masks: true,
             mask_key: Some(&MaskKey::new(b"secret")),
         });
         assert_eq!((report.hides_own_denial, report.events), (is_told, vec![]));

@@ -80,7 +80,7 @@ pub(super) fn fetch(
         .with_unknown_tagged_field(HISTORY_TAG, Bytes::new())
 }
 
-/// The history of the controller that answered. Apache Kafka and earlier releases send none.
+/// The history of the controller that answered. Apache Kafka sends none.
 pub(super) fn history(response: &FetchResponse) -> postcard::Result<Option<ControllerHistory>> {
     let field = response.unknown_tagged_fields.get(&HISTORY_TAG);
     field.map(|field| postcard::from_bytes(field)).transpose()

@@ -124,7 +124,7 @@ impl LatestOffsets {
         }
     }
 
-    /// The epochs of the leader's log; `None` if the leader runs Apache Kafka or an earlier release.
+    /// The epochs of the leader's log; `None` if the leader runs Apache Kafka.
     async fn ask_epochs(
         &self,
         image: &ClusterImage,

@@ -32,7 +32,7 @@ pub(super) struct EpochsCall(pub(super) TopicPartition);
 impl Call for EpochsCall {
     type Request = OffsetForLeaderEpochRequest;
     type Key = TopicPartition;
-    /// Apache Kafka and earlier releases answer without the epochs.
+    /// Apache Kafka answers without the epochs.
     type Outcome = Result<Option<LogEpochs>, ResponseError>;
 
     const VERSIONS: RangeInclusive<i16> = 4..=4;

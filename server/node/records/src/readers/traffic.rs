@@ -165,6 +165,6 @@ fn range(partition: &Partition, is_read: bool, ends: Vec<Sample>) -> LogRange {
         stable_end,
         has_markers,
         has_aborts: has_markers && has_aborts(),
-        ends: Some(ends),
+        ends,
     }
 }

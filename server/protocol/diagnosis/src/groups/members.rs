@@ -53,8 +53,8 @@ pub struct Member {
     /// The number of its partitions.
     pub partitions: usize,
     /// For how long no committed offset of its partitions has moved, including those that are left out, but at most the
-    /// [`state_age_ms`](GroupDetails::state_age_ms). `None` from a broker of 0.1.22.
-    pub standstill_ms: Option<u64>,
+    /// [`state_age_ms`](GroupDetails::state_age_ms).
+    pub standstill_ms: u64,
     /// The time since its last heartbeat; 0 while a request of it is parked.
     pub silent_ms: u64,
     /// Whether it has been silent for longer than a running member would be.
@@ -91,7 +91,7 @@ pub struct Commit {
     pub age_ms: u64,
     /// For at least so long the offset has been the same. Some clients commit it again every few seconds.
     pub unchanged_ms: u64,
-    /// The offsets before this one, each with the age of its first commit. Empty from a broker of 0.1.25 or earlier.
+    /// The offsets before this one, each with the age of its first commit.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub earlier: Vec<Sample>,
     /// By how much the offset last moved; 0 if that is unknown. It is negative only if the last commit moved it back.

@@ -42,7 +42,7 @@ pub struct GroupReport {
     pub idle: Option<IdleMembers>,
     /// The ids of producers that have offsets of this group in an open transaction.
     pub committing_producers: Vec<i64>,
-    /// `None` if the report has no room for them, or is of a release before 0.1.22.
+    /// `None` if the report has no room for them.
     pub details: Option<GroupDetails>,
     /// Whether topics were left out because the caller may not describe them.
     pub hides_topics: bool,
@@ -85,7 +85,6 @@ pub struct TimedOutTransaction {
 pub struct Reader {
     pub client: Option<Client>,
     /// As in a [`Cursor`](crate::traffic::Cursor).
-    #[serde(default)]
     pub connection: u64,
     pub topic: String,
     pub reading: Reading,
@@ -94,7 +93,8 @@ pub struct Reader {
     pub fetched: Fetched,
     /// How long ago the connection ended, if it has.
     pub closed_age_ms: Option<u64>,
-    /// Whether this broker has sent records of the topic to any consumer since.
+    /// Whether this broker has sent records of the topic to any consumer since. 0.1.35 requires it, but no rule
+    /// reads it.
     pub is_topic_read: bool,
 }
 
@@ -108,7 +108,7 @@ pub enum Fetched {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reading {
-    /// It asked where partitions end.
+    /// It asked where partitions end. 0.1.35 requires the fields, but no rule reads them.
     AskedForEnd {
         /// Whether there are records before these ends.
         has_records: bool,

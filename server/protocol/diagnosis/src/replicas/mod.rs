@@ -171,7 +171,6 @@ mod tests {
         replicas.restrict(&Viewer {
             user: "User:alice",
             may_describe: &|resource| resource == Resource::Topic("own"),
-            reads_masks: true,
             mask_key: None,
         });
         let text = serde_json::to_string(&replicas).unwrap();

@@ -2,7 +2,7 @@
 //!
 //! When the password that the nodes log in with is changed in the metadata, they know only the old one until they are
 //! restarted. A server takes that from a client with this mark, and from nobody else. The mark alone logs nobody in.
-//! It is an extension of the message, which Apache Kafka and earlier releases ignore.
+//! It is an extension of the message, which Apache Kafka ignores.
 
 use super::keys::{self, Algorithm};
 

@@ -277,7 +277,7 @@ impl ScramServer {
         if !self.is_of_flag && credentials.was_deleted(user) {
             return Err(DELETED);
         }
-        // Nodes that have no metadata yet, or are of an earlier release, have no mark. They depend on this password for
+        // Nodes that have no metadata yet, or run Apache Kafka, have no mark. They depend on this password for
         // as long as none is stored for their mechanism.
         let mechanism = self.algorithm.into();
         let is_of_nodes = credentials.own_password(user, mechanism).is_some()

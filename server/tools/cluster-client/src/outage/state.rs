@@ -15,7 +15,7 @@ pub(super) const TICK: Duration = Duration::from_millis(250);
 const OVERDUE: Duration = Duration::from_millis(1500);
 /// The pause between a node's answer and the next question.
 const ASK_INTERVAL: Duration = Duration::from_millis(1500);
-/// The same for a node that tells no outages. An earlier release answers with its whole report, which is costly.
+/// The same for a node of Apache Kafka, which tells no outages.
 const LONG_ASK_INTERVAL: Duration = Duration::from_secs(15);
 /// A node is silent if it takes this long, and [`SLOWNESS`] times as long as the first node to answer took.
 const MIN_SILENCE: Duration = Duration::from_millis(2500);
@@ -44,7 +44,7 @@ pub(super) enum Answer {
 #[derive(Default)]
 pub(super) struct View {
     pub(super) members: BTreeMap<Address, Member>,
-    /// `None` from Apache Kafka, and from earlier releases.
+    /// `None` from Apache Kafka.
     pub(super) outages: Option<Outages>,
     pub(super) throttle: Duration,
 }
@@ -68,7 +68,7 @@ impl View {
             members: members.collect(),
             outages: transport::report_of(response)
                 .ok()
-                .and_then(|report| report.outages),
+                .map(|report| report.outages),
             throttle: Duration::from_millis(response.throttle_time_ms.try_into().unwrap_or(0)),
         }
     }

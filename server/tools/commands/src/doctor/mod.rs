@@ -90,11 +90,8 @@ impl Diagnosis {
 "A client with your login lacks an ACL for something that you may not describe. For the name and the \
                  command that grants it, ask an administrator to run highwater doctor.".to_owned());
         }
-        let knows_outages = reports.iter().any(|report| report.outages.is_some());
-        if !knows_outages && !reports.is_empty() {
-            notes.push("The quorum, leaders and ISR were not checked, because the brokers are of an earlier release.".to_owned());
-        } else if !is_thorough(&reports) {
-            notes.push("The lag was not checked in full, because a broker is unavailable, is of an earlier release, or has more members, offsets or partitions than it reports.".to_owned());
+        if !is_thorough(&reports) {
+            notes.push("The lag was not checked in full, because a broker is unavailable or has more members, offsets or partitions than it reports.".to_owned());
         }
         let asked = reports.iter().map(|report| report.broker).collect();
         Diagnosis {
@@ -142,16 +139,13 @@ impl ShortCommand for DoctorArguments {
         let is_undecided = survey
             .reports
             .iter()
-            .flat_map(|report| &report.outages)
-            .any(quorum::may_be_failover);
+            .any(|report| quorum::may_be_failover(&report.outages));
         if is_undecided {
             Box::pin(quorum::await_failover(&connections)).await;
             (survey, connections) = ask::survey(bootstrap()?, &scope).await;
         }
-        let knows_quorum = survey.reports.iter().any(|report| report.outages.is_some());
         let mut diagnosis = Diagnosis::of(survey, &scope);
-        if knows_quorum
-            && diagnosis.is_well(Severity::Problem)
+        if diagnosis.is_well(Severity::Problem)
             && !Box::pin(quorum::is_alive(&connections, diagnosis.is_restricted)).await
         {
             diagnosis = Diagnosis::of(ask::survey(bootstrap()?, &scope).await.0, &scope);

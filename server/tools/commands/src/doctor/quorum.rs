@@ -81,7 +81,7 @@ async fn watch(brokers: &[Direct], is_enough: bool) -> bool {
 async fn outages(broker: &Direct) -> Option<Outages> {
     let request = |_| transport::request(&Query::brief(Vec::new()));
     let response = broker.call_unwatched(0..=1, request).await.ok()?;
-    transport::report_of(&response).ok()?.outages
+    Some(transport::report_of(&response).ok()?.outages)
 }
 
 async fn majority_answers(brokers: &[Direct]) {

@@ -1,4 +1,4 @@
-//! What Kafka's own requests tell of a broker's replicas, for Apache Kafka and for earlier releases.
+//! What Kafka's own requests tell of a broker's replicas, for Apache Kafka.
 
 use std::collections::BTreeMap;
 

@@ -22,7 +22,7 @@ fn situation(voters: &str, lists: &[&str]) -> Situation {
         may_vote: true,
     };
     let running = (1..).zip(lists).filter(|(_, list)| **list != "-");
-    let live = BTreeMap::from_iter(running.map(|(id, list)| (id, Some(profile(id, list)))));
+    let live = BTreeMap::from_iter(running.map(|(id, list)| (id, profile(id, list))));
     Situation {
         leader: 1,
         membership: Membership::new(voters.split(' ').map(ids).collect(), ()),
@@ -107,12 +107,7 @@ fn a_learner_that_lags_or_may_not_vote_is_waited_for() {
     let mut lagging = situation("1", &["12", "12"]);
     lagging.caught_up.remove(&2);
     let mut new = situation("1", &["12", "12"]);
-    new.live
-        .values_mut()
-        .flatten()
-        .last()
-        .expect("two")
-        .may_vote = false;
+    new.live.values_mut().last().expect("two").may_vote = false;
     for mut situation in [lagging, new] {
         assert_eq!(settle(&mut situation, None), None);
         assert!(matches!(situation.judge(&add(2, 2)), Verdict::Wait(_)));
@@ -149,18 +144,11 @@ fn after_a_request_no_list_counts() {
 }
 
 #[test]
-fn a_voter_of_an_earlier_release_holds_every_change_back() {
-    let mut situation = situation("123", &["12", "12", "-", ""]);
-    assert_eq!(
-        refusal(&situation, &add(4, 4)),
-        ResponseError::UnsupportedVersion
-    );
-    situation.live.insert(3, None);
+fn a_voter_that_has_never_run_counts_as_one_that_is_down() {
+    let mut situation = situation("123", &["", "", "-", ""]);
     assert_eq!(settle(&mut situation, None), None);
-    assert_eq!(
-        refusal(&situation, &remove(3, 3)),
-        ResponseError::UnsupportedVersion
-    );
+    assert_eq!(situation.judge(&add(4, 4)), Verdict::Grant(ids("1234")));
+    assert!(matches!(situation.judge(&remove(2, 2)), Verdict::Wait(_)));
 }
 
 #[test]
@@ -204,10 +192,10 @@ fn a_learner_replaces_the_silent_voter_with_its_node_id() {
     ];
     for case @ (list, has_directory, has_address, voter, is_replaced) in cases {
         let mut situation = situation("123", &[list; 3]);
-        let mut learner = situation.live[&3].clone().expect("a profile");
+        let mut learner = situation.live[&3].clone();
         learner.directory_id[0] += u8::from(!has_directory);
         learner.address.1 += u16::from(!has_address);
-        situation.live.insert(NEW, Some(learner));
+        situation.live.insert(NEW, learner);
         situation.silent.extend((voter != "running").then_some(3));
         situation.expired.extend((voter == "expired").then_some(3));
         assert_eq!(settle(&mut situation, None), None, "it lags");

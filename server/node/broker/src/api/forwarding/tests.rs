@@ -165,7 +165,7 @@ async fn an_envelope_is_good_for_the_epoch_that_it_was_sent_in() {
         received.answer(&response)
     });
     assert!(answered.await.is_ok());
-    // As Apache Kafka's brokers and those of earlier releases send it.
+    // As Apache Kafka's brokers send it.
     assert!(!is_of_earlier_epoch(&EnvelopeRequest::default(), 2));
 }
 

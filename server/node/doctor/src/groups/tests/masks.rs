@@ -14,7 +14,6 @@ fn seen_by(user: &str, secret: Option<&[u8]>) -> [Option<Client>; 3] {
     report.restrict(&Viewer {
         user,
         may_describe: &|resource| resource != Resource::Cluster,
-        reads_masks: true,
         mask_key: secret.map(MaskKey::new).as_ref(),
     });
     let member = &report.groups.groups[0].details.as_ref().unwrap().members[0];
@@ -52,18 +51,12 @@ fn masks_rule_out_only_what_they_can_compare() {
 }
 
 #[test]
-fn tools_and_brokers_of_0_1_22_work_with_later_ones() {
-    let old_mask = |hash: &str| Client {
-        id: hash.to_owned(),
-        ..Client::default()
-    };
-    let (rdkafka, audit) = (old_mask("3e0"), old_mask("cbd"));
-    assert_eq!(
-        seen_by("User:alice", None),
-        [Some(rdkafka.clone()), None, None]
-    );
+fn a_caller_that_reads_no_masks_gets_no_hidden_client() {
+    assert_eq!(seen_by("User:alice", None), [None, None, None]);
+}
 
-    let [member, reader, _] = masks(b"one");
-    assert!(rdkafka.may_be(&member) && rdkafka.may_be(&reader));
-    assert!(!audit.may_be(&member) && !audit.may_be(&rdkafka));
+#[test]
+fn the_unkeyed_hash_is_the_same_in_every_release() {
+    let [member, ..] = masks(b"one");
+    assert_eq!(member.id, "3e0");
 }

@@ -1,4 +1,4 @@
-//! The rules at their limits, on made-up reports without traffic, as a broker of 0.1.22 sends them.
+//! The rules at their limits, on made-up reports without traffic.
 //! `compat-tests/tests/doctor` has real clients.
 
 mod coverage;
@@ -172,34 +172,6 @@ fn commits_may_be_refused_in_rebalances_as_long_as_others_succeed() {
 }
 
 #[test]
-fn a_start_at_the_end_is_told_from_other_clients_of_the_same_id() {
-    let end = |has_grown| Reading::AskedForEnd {
-        has_records: true,
-        has_grown,
-        is_only_query: true,
-    };
-    let no_offset = |group, age_ms| event(group, What::Group(GroupEvent::NoOffset), age_ms, age_ms);
-    let mut report = report(0, &[]);
-    report.events = vec![no_offset("audit", 9000), no_offset("billing", 5100)];
-    report.groups.readers.push(reader(end(false), 5000));
-    let groups = findings(std::slice::from_ref(&report)).into_iter();
-    assert_eq!(
-        Vec::from_iter(groups.flat_map(|it| it.about.group)),
-        ["billing"]
-    );
-
-    // A monitor of lag, and a consumer that measures its own.
-    for fetched in [Fetched::Never, Fetched::Records] {
-        let mut report = report.clone();
-        report.groups.readers[0].fetched = fetched;
-        assert_finds(&report, None);
-    }
-    // Another partition has delivered.
-    report.groups.readers.push(reader(end(true), 5000));
-    assert_finds(&report, None);
-}
-
-#[test]
 fn a_viewer_learns_no_name_that_it_may_not_describe() {
     let mut whole = report(1, &[(0, 1, Left)]);
     whole.groups.transactions.push(OpenTransaction {
@@ -228,7 +200,6 @@ fn a_viewer_learns_no_name_that_it_may_not_describe() {
         report.restrict(&Viewer {
             user: "User:alice",
             may_describe: &|resource| resource != denied,
-            reads_masks: true,
             mask_key: Some(&MaskKey::new(b"secret")),
         });
         assert!(!format!("{report:?}").contains(name), "{report:?}");
@@ -251,26 +222,6 @@ fn a_record_that_arrives_between_two_runs_has_crashed_nobody() {
     assert_finds(&report, None);
     report.groups.ends[0].repeated_starts.push((0, 4));
     assert_finds(&report, Some(GroupCause::DyingAtOffset));
-}
-
-#[test]
-fn a_consumer_that_has_caught_up_may_measure_its_lag() {
-    let mut report = report(0, &[]);
-    report.events = vec![event(
-        "billing",
-        What::Group(GroupEvent::NoOffset),
-        5100,
-        5100,
-    )];
-    let bounds = Reading::AskedForEnd {
-        has_records: true,
-        has_grown: false,
-        is_only_query: false,
-    };
-    report.groups.readers.push(reader(bounds, 5000));
-    assert_finds(&report, Some(GroupCause::StartedAtEnd));
-    report.groups.groups[0].commit_age_ms = Some(9000);
-    assert_finds(&report, None);
 }
 
 fn held_back(age_ms: u64, timeout_ms: u64, write_age_ms: u64) -> Report {

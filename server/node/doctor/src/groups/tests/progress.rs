@@ -40,7 +40,7 @@ fn sampled(now: i64, end: Course, commit: Course) -> World {
     world.log = LogRange {
         end: end(now),
         stable_end: end(now),
-        ends: Some(ends.report(now * 1000).collect()),
+        ends: ends.report(now * 1000).collect(),
         ..LogRange::default()
     };
     (world.cursors[0].position, world.cursors[0].delivered) = (end(now), Vec::new());
@@ -277,7 +277,7 @@ fn an_untracked_consumer_matters_only_where_it_may_be_the_member() {
         assert_eq!(text.contains("No member has fetched"), has_all, "{text}");
         assert_eq!(text.contains("Left out"), !has_all, "{text}");
 
-        // A broker of 0.1.22 does not say who is untracked.
+        // They are too many to list.
         world.untracked = None;
         world.assert_tells(&[]);
     }

@@ -4,6 +4,7 @@ use highwater_diagnosis::groups::{
     Awaited, Commit, GroupDetails, GroupEvent, GroupReport, IdleMembers, Member, Rebalance,
     TopicPartitions,
 };
+use highwater_diagnosis::samples::Sample;
 use highwater_diagnosis::traffic::*;
 use highwater_diagnosis::{About, Client, Event, MaskKey, Report, Resource, Viewer, What};
 
@@ -93,6 +94,10 @@ impl World {
             log: LogRange {
                 end: 50,
                 stable_end: 50,
+                ends: vec![Sample {
+                    offset: 50,
+                    age_ms: AGE_MS,
+                }],
                 ..LogRange::default()
             },
             events: Vec::new(),
@@ -153,7 +158,6 @@ impl World {
         restricted.restrict(&Viewer {
             user: "User:alice",
             may_describe: &|resource| resource != Resource::Cluster,
-            reads_masks: true,
             mask_key: Some(&MaskKey::new(b"secret")),
         });
         let text = format!("{restricted:?}");
@@ -226,6 +230,36 @@ fn a_start_at_the_end_is_a_groups_only_if_no_other_start_can_be() {
         ..at_start
     };
     World::new_group_at(vec![at_end, stranger]).assert_tells(&[(StartedAtEnd, Note)]);
+}
+
+#[test]
+fn a_start_at_the_end_is_told_from_other_clients_of_the_same_id() {
+    let mut world = World::new_group_at(vec![cursor(1, 50, Origin::End)]);
+    world.events.push(Event {
+        about: About::group("audit").and_topic("orders"),
+        first_age_ms: AGE_MS + 4000,
+        age_ms: AGE_MS + 4000,
+        ..world.events[0].clone()
+    });
+    let found = examine(&[world.report()], &Scope::default()).findings;
+    let groups = found.into_iter().flat_map(|it| it.about.group);
+    assert_eq!(Vec::from_iter(groups), ["billing"]);
+
+    // A monitor of lag fetches nothing.
+    World::new_group_at(Vec::new()).assert_tells(&[]);
+
+    // Another partition has delivered.
+    let mut world = World::new_group_at(vec![cursor(1, 50, Origin::End); 2]);
+    (world.cursors[1].partition, world.cursors[1].delivered) = (1, vec![(51, 1000)]);
+    world.assert_tells(&[]);
+}
+
+#[test]
+fn a_consumer_that_has_caught_up_may_measure_its_lag() {
+    let mut world = World::new_group_at(vec![cursor(1, 50, Origin::Query)]);
+    world.assert_tells(&[(StartedAtEnd, Note)]);
+    world.details = World::committed(Some(50), 2 * AGE_MS).details;
+    world.assert_tells(&[]);
 }
 
 #[test]
@@ -309,13 +343,12 @@ fn a_hidden_topic_changes_nothing_about_a_stuck_member() {
     let mut world = World::committed(Some(37), 70_000);
     world.cursors[0].fetch_age_ms = 70_000;
     for (progress_age_ms, findings) in [(70_000, 1), (1000, 0)] {
-        world.details.members[0].standstill_ms = Some(progress_age_ms);
+        world.details.members[0].standstill_ms = progress_age_ms;
         let mut report = world.report();
         report.groups.groups[0].topics.push("secret".to_owned());
         report.restrict(&Viewer {
             user: "User:alice",
             may_describe: &|resource| resource != Resource::Topic("secret"),
-            reads_masks: true,
             mask_key: Some(&MaskKey::new(b"secret")),
         });
         assert_eq!(examine(&[report], &scope()).findings.len(), findings);
@@ -369,11 +402,6 @@ fn the_facts_say_where_a_reader_started_and_what_it_waits_for() {
     ] {
         assert!(text.contains(fact), "no {fact:?} in {text}");
     }
-    let old = Report {
-        traffic: None,
-        ..world.report()
-    };
-    assert_eq!(facts(&[old], &scope()).last().unwrap().title, "Left out");
 }
 
 #[test]

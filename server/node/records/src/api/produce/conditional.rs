@@ -1,6 +1,6 @@
 //! How one broker asks another for a [conditional append](highwater_replication::state::conditional).
 //!
-//! The condition is a tagged field of a Produce request. A broker of an earlier release would skip that field and
+//! The condition is a tagged field of a Produce request. A broker of Apache Kafka would skip that field and
 //! append anyway, so the request also has a value of `acks` that such a broker rejects. It means `acks=all`.
 //! Only brokers may send it, because a writer that waits for its turn holds up the others.
 

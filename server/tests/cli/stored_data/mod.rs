@@ -80,6 +80,13 @@ releases! {
         ("370gXbA8QM6XI_8I_QjHhQ 9v88ausfQPelXF0xKnBG0Q Fh7clOE-QHa_v_87fvb1hg QTc5prpHRpe22A-cw8zQbg \
           blQc-Hm7R7qEwrLoYClpeQ c5390YHGRVeAmAWY_FXF2Q nIeFmyC1TLO7w7bIaCLyLg ueTp8PCXRCGnrkZcmnqFRQ \
           yJStZypOR_mpunWyBMGcug", &[110, 98]);
+    of_8b655b3: Removals,
+        ("39Lh0fbMSUqJ-TYwOYl9RQ 3zlrJcLCSVa7k8XJ1rKVIw EbLlwZOnTGiAGWoR1vwuSQ PxKTTltCTGaPC8JQM8rARg \
+          TD4Fh6LQRFq9WLGr9FJjCg W1d0RivTSeyHeCSmUwBt6g _dWMoo9YTSORR9Asx9Dx1g kAJRKFk3SW-T6HqzOm0L9w \
+          q1xDMULNRgy7dBMg86MhXA", &[98, 110]),
+        ("0VVBuPBKR2OzM0dAqdqamQ S4UIjeDYRqK9URkAmbKffA WFyRpn5FTkC-A-5-DIpbgw ZOKzR479T9mgNBFU_h_RyA \
+          blQc-Hm7R7qEwrLoYClpeQ c5390YHGRVeAmAWY_FXF2Q iMG7iRHHSwmxqxDkW_8AsA yJStZypOR_mpunWyBMGcug \
+          yu6_W9zITl2UikqDyy5eWA", &[98, 110]);
 }
 
 /// A broker that runs on an archive.

@@ -16,10 +16,10 @@ use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use crate::calls::{NewRecord, Upkeep};
+use crate::calls::Upkeep;
 use crate::error::{CallError, Result};
 use crate::requests::{Fate, Fault};
-use crate::{Cluster, Coordinated, Peer, Requests, When};
+use crate::{Cluster, Coordinated, NewRecord, Peer, Records, Requests, When};
 
 /// The path prefix of all calls.
 pub const PREFIX: &str = "/api";
@@ -344,15 +344,13 @@ async fn call(cluster: &Cluster, name: &str, mut fields: Fields) -> Result<Value
             return Ok(json!({ "partition": partition, "offset": offset }));
         }
         "records" => {
-            let (topic, partition): (String, _) =
-                (fields.take("topic")?, fields.take("partition")?);
-            let decodes = fields.take::<Option<_>>("decode")?.unwrap_or(false);
-            let is_uncommitted = fields.last::<Option<_>>("uncommitted")?.unwrap_or(false);
-            let mut records = cluster.records(&topic, partition, is_uncommitted).await?;
-            if decodes {
-                records = cluster.decoded(&topic, records).await?;
-            }
-            return Ok(json!({ "records": records }));
+            let wanted = Records {
+                topic: fields.take("topic")?,
+                partition: fields.take("partition")?,
+                is_decoded: fields.take::<Option<_>>("decode")?.unwrap_or(false),
+                is_uncommitted: fields.last::<Option<_>>("uncommitted")?.unwrap_or(false),
+            };
+            return Ok(json!({ "records": cluster.records(&wanted).await? }));
         }
         "replicas" => {
             let topic: Option<String> = fields.last("topic")?;

@@ -13,7 +13,8 @@ use crate::folder::TemporaryFolder;
 use crate::plan::{Options, Plan, Settings};
 use crate::requests::{Fate, Fault};
 use crate::{
-    CallError, Cluster, ClusterState, Coordinated, GroupInfo, LoggedRequest, Peer, Requests, When,
+    CallError, Cluster, ClusterState, Coordinated, GroupInfo, LoggedRequest, NewRecord, Peer,
+    Record, Records, Requests, When,
 };
 
 /// One to five brokers and a controller on free ports, with their data in a temporary folder. Dropping the cluster
@@ -353,9 +354,37 @@ impl EmbeddedCluster {
         self.call(self.cluster.wait_for_request_faults())
     }
 
+    /// Returns a warning that names the request faults which have never matched a request and are not
+    /// [optional](Requests::optional). In strict mode it is an error instead. Each fault is reported once.
+    pub fn check_request_faults(&self) -> Result<Option<String>, CallError> {
+        self.cluster.check_request_faults()
+    }
+
     /// Removes the pending request faults, and releases the requests that are being delayed or held.
     pub fn clear_request_faults(&self) {
         self.cluster.faults.clear_rules();
+    }
+
+    /// Writes one record with `acks=all`, and returns its partition and offset. ACLs, request faults and faults of the
+    /// links to clients affect neither this call nor the next two.
+    pub fn produce(&self, topic: &str, record: NewRecord) -> Result<(i32, i64), CallError> {
+        self.call(self.cluster.produce(topic, record))
+    }
+
+    /// The records that a consumer would read, by partition and offset. Fails if they total more than 64 MiB.
+    pub fn records(&self, wanted: Records) -> Result<Vec<Record>, CallError> {
+        self.call(async move { self.cluster.records(&wanted).await })
+    }
+
+    /// Waits until the committed offsets of `group` cover every record that is now in `topic`, or in one `partition`
+    /// of it. Without a topic it looks at those that the group reads, so pass one if a consumer may still be joining.
+    pub fn wait_for_committed(
+        &self,
+        group: &str,
+        topic: Option<&str>,
+        partition: Option<i32>,
+    ) -> Result<(), CallError> {
+        self.call(self.cluster.wait_for_committed(group, topic, partition))
     }
 
     /// Rolls a new log segment on the replicas of a partition, or of all partitions of the topic.

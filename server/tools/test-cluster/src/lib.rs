@@ -28,6 +28,7 @@ mod payload;
 pub mod plan;
 mod port;
 mod racks;
+mod record;
 mod requests;
 mod state;
 
@@ -37,6 +38,7 @@ pub use cluster::Cluster;
 pub use embedded::{ClusterOptions, EmbeddedCluster};
 pub use error::CallError;
 pub use highwater_doctor::{PartitionReplicas, ReplicaReason, ReplicaRole, ReplicaStatus};
+pub use record::{NewRecord, Record, Records};
 pub use requests::{FaultKind, LoggedPartition, LoggedRequest, Requests, When};
 pub use state::{
     AssignedPartition, BrokerInfo, BrokerState, ClusterState, GroupInfo, GroupOffset, MemberInfo,

@@ -7,6 +7,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A string if the bytes are UTF-8, and otherwise `{"base64": "…"}`. A call may give any bytes in the second form.
+#[derive(Debug, Clone)]
 pub(crate) struct Payload(pub(crate) Bytes);
 
 #[derive(Serialize, Deserialize)]
@@ -21,7 +22,7 @@ enum Written {
 }
 
 /// A key or a value, which can also be `{"json": "…"}`: the text of the JSON that its schema encodes.
-#[derive(Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(
     untagged,
     deny_unknown_fields,

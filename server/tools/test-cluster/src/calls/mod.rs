@@ -18,7 +18,6 @@ use highwater_replication::cluster::{
 };
 use highwater_storage::{BrokerId, TopicPartition};
 pub use partitions::Coordinated;
-pub(crate) use records::NewRecord;
 pub(crate) use upkeep::Upkeep;
 
 use self::partitions::leader_of;

@@ -17,7 +17,6 @@ use highwater_storage::record_batch::{BatchError, Field, Keep, RecordBatchBuilde
 use highwater_wire::java::partition_of_key;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::Request;
-use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use super::partitions::{check, leader_of};
@@ -27,6 +26,7 @@ use crate::cluster::{Cluster, PATIENCE, in_time, until};
 use crate::error::{CallError, Result};
 use crate::node::Serving;
 use crate::payload::{Content, Payload};
+use crate::record::{NewRecord, Record, Records};
 
 /// The maximum total size of the records in one response. Each record and each header counts [`OVERHEAD_BYTES`] in
 /// addition to its own size.
@@ -38,24 +38,6 @@ pub(super) const GROUP_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The outcome of looking at one record. A break has the conflict that ends the reading.
 type Visited = std::result::Result<ControlFlow<String>, BatchError>;
-
-pub(crate) struct NewRecord {
-    pub(crate) partition: Option<i32>,
-    pub(crate) timestamp: Option<i64>,
-    pub(crate) key: Option<Content>,
-    pub(crate) value: Option<Content>,
-    pub(crate) headers: Vec<(String, Option<Payload>)>,
-}
-
-#[derive(Serialize)]
-pub(crate) struct Record {
-    pub(super) partition: i32,
-    pub(super) offset: i64,
-    timestamp: i64,
-    pub(super) key: Option<Content>,
-    pub(super) value: Option<Content>,
-    pub(super) headers: Vec<(String, Option<Payload>)>,
-}
 
 impl Cluster {
     /// Produces one record with `acks=all`, and returns its partition and offset.
@@ -95,16 +77,12 @@ impl Cluster {
     }
 
     /// Returns the records that a consumer would read, ordered by partition and offset.
-    pub(crate) async fn records(
-        &self,
-        topic: &str,
-        partition: Option<i32>,
-        is_uncommitted: bool,
-    ) -> Result<Vec<Record>> {
+    pub(crate) async fn records(&self, wanted: &Records) -> Result<Vec<Record>> {
+        let (topic, is_uncommitted) = (&*wanted.topic, wanted.is_uncommitted);
         self.wait_for_failover().await?;
         self.until_known().await?;
         let (mut records, mut room) = (Vec::new(), MAX_ANSWER_BYTES);
-        for partition in self.partitions_of(topic, partition)? {
+        for partition in self.partitions_of(topic, wanted.partition)? {
             let name = TopicPartition::new(topic, partition);
             if !is_uncommitted {
                 self.until_marked(&name).await?;
@@ -158,6 +136,9 @@ impl Cluster {
                     ))
                 })?;
             }
+        }
+        if wanted.is_decoded {
+            return self.decoded(topic, records).await;
         }
         Ok(records)
     }

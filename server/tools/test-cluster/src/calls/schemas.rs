@@ -3,10 +3,11 @@
 use highwater_host::task::spawn_blocking;
 use highwater_json_lines::{Choice, Part, SchemaName, Schemas};
 
-use super::records::{MAX_ANSWER_BYTES, NewRecord, Record};
+use super::records::MAX_ANSWER_BYTES;
 use crate::cluster::{Cluster, in_time};
 use crate::error::{CallError, Result};
 use crate::payload::{Content, Payload};
+use crate::record::{NewRecord, Record};
 
 impl Cluster {
     /// Replaces a key or value that is JSON with its encoding by the latest schema of the topic's subject.
@@ -32,7 +33,7 @@ impl Cluster {
     }
 
     /// Replaces each key and value that has a schema with its JSON.
-    pub(crate) async fn decoded(
+    pub(super) async fn decoded(
         &self,
         topic: &str,
         mut records: Vec<Record>,

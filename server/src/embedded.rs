@@ -121,7 +121,7 @@ impl EmbeddedBroker {
         &self.started.listeners
     }
 
-    /// The broker's parts, to look at its state.
+    /// The broker's parts, for Highwater's own tests. They may change in any release.
     pub fn broker(&self) -> &Arc<Broker> {
         &self.started.broker
     }

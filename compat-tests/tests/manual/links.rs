@@ -78,9 +78,7 @@ fn every_page_and_section_that_another_file_names_exists() {
 #[test]
 fn the_index_lists_every_page() {
     let index = crate::read("docs/README.md");
-    // The page on the quorum only leads on from a link in released alerts.
-    let unlisted = ["README.md", "quorum.md"];
-    let is_listed = |name: &str| unlisted.contains(&name) || index.contains(&format!("]({name})"));
+    let is_listed = |name: &str| name == "README.md" || index.contains(&format!("]({name})"));
     let mut missing = crate::pages();
     missing.retain(|page| !is_listed(page.trim_start_matches("docs/")));
     assert!(missing.is_empty(), "{missing:?}");

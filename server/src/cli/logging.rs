@@ -14,7 +14,6 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use super::log_budget::LogBudget;
 use super::log_events::AsEvents;
 use super::log_filter::LogFilter;
-use super::log_targets::expand_library_paths;
 use super::{LogFormat, StartArguments};
 
 /// Variable with the filter when the command line has none.
@@ -168,7 +167,7 @@ fn parse_filter(filter: &str) -> Result<EnvFilter, String> {
     } else {
         format!("{filter},{CONSENSUS}=off")
     };
-    EnvFilter::try_new(expand_library_paths(&directives)).map_err(|error| {
+    EnvFilter::try_new(directives).map_err(|error| {
         format!("invalid log filter '{filter}': a filter such as info or highwater=debug,warn is expected ({error})")
     })
 }

@@ -16,7 +16,6 @@ mod link_tools;
 mod log_budget;
 mod log_events;
 mod log_filter;
-mod log_targets;
 mod logging;
 mod loopback;
 mod owner;

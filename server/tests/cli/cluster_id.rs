@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use highwater::log_dirs::read_cluster_id;
+use highwater_broker::log_dirs::read_cluster_id;
 use tempfile::TempDir;
 use test_kit::wait::until;
 

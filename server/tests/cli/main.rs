@@ -30,6 +30,7 @@ mod output;
 mod pages;
 mod probes;
 mod process;
+mod promised;
 mod protection;
 mod quiet;
 mod reconfiguring;

@@ -7,7 +7,7 @@ use std::ops::Deref;
 use std::path::Path;
 
 use highwater::EmbeddedBroker;
-use highwater::api::CloseReason;
+use highwater_broker::api::CloseReason;
 use kafka_protocol::messages::{DescribeGroupsRequest, FindCoordinatorRequest};
 use test_kit::wait::{finish, try_finish, until};
 

@@ -1,6 +1,6 @@
 //! Releases 0.1.25 to 0.1.32 noted that every internal topic of a single node was to grow to three replicas.
 
-use highwater::log_dirs::read_cluster_id;
+use highwater_broker::log_dirs::read_cluster_id;
 
 use super::{start, tool, unpack};
 use crate::child::Running;

@@ -2,7 +2,7 @@
 
 use std::sync::mpsc;
 
-use highwater::controller::Decision;
+use highwater_controller::Decision;
 use highwater_replication::cluster::broker_changes::fence_broker;
 use highwater_replication::cluster::{ElectionContext, ReplicationDefaults};
 use highwater_storage::BrokerId;

@@ -1,6 +1,6 @@
 //! Stored settings that a request could not set: they delete nothing, and leave the other keys alone.
 
-use highwater::controller::Decision;
+use highwater_controller::Decision;
 use highwater_replication::cluster::records::ConfigRecord;
 use highwater_storage::record_batch::RecordBatchBuilder;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;

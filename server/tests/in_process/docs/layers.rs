@@ -21,7 +21,7 @@ fn members() -> Vec<String> {
 fn folder_of(member: &str) -> Option<String> {
     match member.split('/').collect::<Vec<_>>()[..] {
         [] | ["compat-tests"] => None,
-        ["server", "earlier-names" | "test-crates" | "simulation", ..] => None,
+        ["server", "test-crates" | "simulation", ..] => None,
         ["server"] => Some("server/src".to_owned()),
         ["server", folder, ..] => Some(format!("server/{folder}")),
         [folder, ..] => Some(folder.to_owned()),

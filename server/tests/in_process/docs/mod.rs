@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use highwater::api::{api, api_name, apis};
-use highwater::network::ListenerKind::{Broker, Controller};
+use highwater_broker::api::{api, api_name, apis};
+use highwater_network::ListenerKind::{Broker, Controller};
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")

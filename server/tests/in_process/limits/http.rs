@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::mpsc;
 
-use highwater::web::{BrokerSite, WebSecurity, WebServer};
 use highwater_assembly::BrokerPages;
+use highwater_web::{BrokerSite, WebSecurity, WebServer};
 use test_kit::http::HttpClient;
 use test_kit::wait::PATIENCE;
 

@@ -20,7 +20,7 @@ use std::time::Duration;
 use crate::client::{self, Client, PATIENCE_MS, text};
 use crate::node::Node;
 use bytes::Bytes;
-use highwater::api::CloseReason;
+use highwater_broker::api::CloseReason;
 use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::*;

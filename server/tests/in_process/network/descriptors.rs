@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
-use highwater::api::table::Dispatched;
-use highwater::api::{CloseReason, RequestContext};
-use highwater::network::{
+use highwater_broker::api::table::Dispatched;
+use highwater_broker::api::{CloseReason, RequestContext};
+use highwater_network::{
     ListenerConfig, ListenerKind, NetworkConfig, NetworkMetrics, RequestHandler, SocketServer,
 };
 use kafka_protocol::messages::ApiVersionsResponse;

@@ -1,7 +1,7 @@
 //! What bounds connections before their login, clients above a quota, and the memory of requests.
 
-use highwater::config::settings::ListenerLimits;
-use highwater::network::{ListenerSasl, ListenerSecurity, OfferedMechanism};
+use highwater_config::settings::ListenerLimits;
+use highwater_network::{ListenerSasl, ListenerSecurity, OfferedMechanism};
 use highwater_sasl::{Mechanism, NoCredentials, ServerMechanism};
 
 use super::*;

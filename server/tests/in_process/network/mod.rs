@@ -12,12 +12,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
-use highwater::api::table::Dispatched;
-use highwater::api::{CloseReason, Reply, RequestContext, ResponseBody};
-use highwater::network::{
+use highwater_broker::api::table::Dispatched;
+use highwater_broker::api::{CloseReason, Reply, RequestContext, ResponseBody};
+use highwater_host::held_port::HeldPort;
+use highwater_network::{
     ListenerConfig, ListenerKind, NetworkConfig, NetworkMetrics, RequestHandler, SocketServer,
 };
-use highwater_host::held_port::HeldPort;
 use kafka_protocol::messages::ApiVersionsResponse;
 use parking_lot::Mutex;
 use test_kit::wait::{PATIENCE, until};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::io::{ErrorKind, Read, Write};
 use std::time::Instant;
 
-use highwater::api::apis;
-use highwater::network::ListenerKind;
+use highwater_broker::api::apis;
+use highwater_network::ListenerKind;
 use highwater_wire::Api;
 
 use super::*;

@@ -89,7 +89,7 @@ impl Metered {
             ("group.streams.initial.rebalance.delay.ms", "0"),
             (
                 "authorizer.class.name",
-                highwater::config::STANDARD_AUTHORIZER,
+                highwater_config::STANDARD_AUTHORIZER,
             ),
             ("super.users", "User:ANONYMOUS"),
             ("http.console.access", "write"),

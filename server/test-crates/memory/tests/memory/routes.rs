@@ -3,9 +3,9 @@
 
 use std::net::SocketAddr;
 
-use highwater::web::{BrokerSite, WebSecurity, WebServer};
 use highwater_assembly::BrokerPages;
 use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
+use highwater_web::{BrokerSite, WebSecurity, WebServer};
 use serde_json::{Value, json};
 use test_kit::http::HttpClient;
 use tokio::runtime::Runtime;

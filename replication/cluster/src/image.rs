@@ -382,14 +382,6 @@ impl ClusterImage {
         self.configs(&ConfigResource::topic(name))
     }
 
-    /// Whether share groups may write their dead letters to this topic.
-    #[doc(hidden)]
-    pub fn takes_dead_letters(&self, topic: &str) -> bool {
-        let configs = self.topic_configs(topic);
-        let value = configs.and_then(|configs| configs.get(DEAD_LETTER_TOPIC_KEY));
-        value.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
-    }
-
     /// Looks up what was set on a group, by key.
     #[doc(hidden)]
     pub fn group_settings<'a>(

@@ -16,7 +16,6 @@ use super::context::ReplicaContext;
 use super::leader_endpoint::{FetchPartition, FetchRequest};
 use super::partition::{Appended, FetcherChange, FollowerRead, Leadership, Partition};
 use super::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
-use super::topic_settings::TopicSettings;
 use crate::cluster::ClusterImage;
 use crate::cluster::records::RegisterBrokerRecord;
 use crate::runtime::error::PartitionError;
@@ -135,7 +134,7 @@ impl Fixture {
         assert!(logs.load_logs(&|_| config.clone(), NOW_MS).is_empty());
         let topic_partition = TopicPartition::new("t", 0);
         let topic_id = TopicId(Uuid::from_u128(7));
-        let settings = TopicSettings::from(config.clone());
+        let settings = config.clone();
         let log = logs
             .get_or_create(&topic_partition, Some(topic_id), config, clock::now_ms())
             .expect("made");

@@ -50,50 +50,6 @@ impl ReplicationQuota {
     }
 }
 
-/// Which replicas of a topic are throttled (`*.replication.throttled.replicas`).
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum ThrottledReplicas {
-    #[default]
-    None,
-    All,
-    /// These partitions on these brokers.
-    Of(Vec<(i32, i32)>),
-}
-
-impl ThrottledReplicas {
-    /// Reads a value of the configuration, which was validated: `*`, or a list of
-    /// `partition:broker`.
-    #[must_use]
-    pub fn parse(text: &str) -> Self {
-        let entries: Vec<&str> = text
-            .split(',')
-            .map(str::trim)
-            .filter(|entry| !entry.is_empty())
-            .collect();
-        if entries.is_empty() {
-            return Self::None;
-        }
-        if entries.contains(&"*") {
-            return Self::All;
-        }
-        let pairs = entries.iter().filter_map(|entry| {
-            let (partition, broker) = entry.split_once(':')?;
-            Some((partition.trim().parse().ok()?, broker.trim().parse().ok()?))
-        });
-        Self::Of(pairs.collect())
-    }
-
-    /// Whether a partition is throttled on a broker.
-    #[must_use]
-    pub fn contains(&self, partition: i32, broker: i32) -> bool {
-        match self {
-            Self::None => false,
-            Self::All => true,
-            Self::Of(pairs) => pairs.contains(&(partition, broker)),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -137,17 +93,5 @@ mod tests {
         let mut quota = ReplicationQuota::default();
         quota.record(u64::MAX / 2_000, &config, 0);
         assert!(!quota.is_exceeded(&config, 0));
-    }
-
-    #[test]
-    fn throttled_replicas_are_none_all_or_pairs() {
-        assert_eq!(ThrottledReplicas::parse(""), ThrottledReplicas::None);
-        assert_eq!(ThrottledReplicas::parse("*"), ThrottledReplicas::All);
-        let of = ThrottledReplicas::parse("0:1, 2:3");
-        assert_eq!(of, ThrottledReplicas::Of(vec![(0, 1), (2, 3)]));
-        assert!(of.contains(2, 3));
-        assert!(!of.contains(0, 3));
-        assert!(ThrottledReplicas::All.contains(9, 9));
-        assert!(!ThrottledReplicas::None.contains(0, 1));
     }
 }

@@ -61,7 +61,7 @@ impl Sources {
         let mut properties =
             Vec::from_iter(java_defaults(&java, "server").into_iter().map(property));
         if let Some(file) = file {
-            properties.extend(read_properties_file(file)?);
+            properties.extend(read_properties_file(file, &[])?);
         }
         if origin != Origin::Script {
             properties.extend(

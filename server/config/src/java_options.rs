@@ -122,7 +122,7 @@ fn of_security_file(properties: &SystemProperties, value: &str) -> Option<String
     if matches!(path.try_exists(), Ok(false)) {
         return None;
     }
-    match read_properties_file(path) {
+    match read_properties_file(path, &[]) {
         Ok(entries) => entries.iter().find_map(|entry| {
             let reason = of_tls(&entry.key, &entry.written)?;
             Some(format!("{} in {}: {reason}", entry.key, path.display()))

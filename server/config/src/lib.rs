@@ -101,8 +101,6 @@ pub use memory_defaults::Budget;
 #[doc(hidden)]
 pub use metrics::MetricsConfig;
 pub use notice::ConfigNotice;
-#[doc(hidden)]
-pub use properties::read_properties_file_with;
 pub use properties::{parse_properties, read_properties_file};
 pub use property::{Property, drop_overridden};
 pub use providers::{is_provider_key, resolve_references};

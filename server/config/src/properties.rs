@@ -21,23 +21,12 @@ pub fn parse_properties(bytes: &[u8]) -> Result<Vec<(String, String)>, (usize, S
         .collect())
 }
 
-/// The entries of a file, read as by [`parse_properties`], with their places.
+/// The entries of a file, read as by [`parse_properties`], with their places. The values of the `literal` keys have no
+/// escapes, as in librdkafka's files.
 ///
 /// # Errors
 /// When the file cannot be read or parsed.
-pub fn read_properties_file(path: &Path) -> Result<Vec<Property>, TextError> {
-    read_properties_file_with(path, &[])
-}
-
-/// As [`read_properties_file`], but the values of the `literal` keys have no escapes, as in librdkafka's files.
-///
-/// # Errors
-/// When the file cannot be read or parsed.
-#[doc(hidden)]
-pub fn read_properties_file_with(
-    path: &Path,
-    literal: &[&str],
-) -> Result<Vec<Property>, TextError> {
+pub fn read_properties_file(path: &Path, literal: &[&str]) -> Result<Vec<Property>, TextError> {
     let entries = parse_text(&read_text(path)?, literal);
     let entries = entries.map_err(|error| TextError::at(path, error))?;
     let placed = entries.into_iter().map(|(line, property)| Property {

@@ -87,7 +87,7 @@ pub(crate) fn judge_empty_variables(
             continue;
         }
         let of_file = file
-            .map(read_properties_file)
+            .map(|path| read_properties_file(path, &[]))
             .transpose()?
             .unwrap_or_default();
         let replaced = of_file.iter().rfind(|property| property.key == name);

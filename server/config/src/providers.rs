@@ -147,7 +147,7 @@ impl Provider {
                 let Some(file) = allowed.admit(path) else {
                     return Ok(NOT_ALLOWED);
                 };
-                let entries = read_properties_file(&file).map_err(without_content)?;
+                let entries = read_properties_file(&file, &[]).map_err(without_content)?;
                 let entry = entries.into_iter().rfind(|entry| entry.key == key);
                 or_missing(entry.map(|entry| entry.written), "the file has no such key")
             }

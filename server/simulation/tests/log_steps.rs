@@ -205,7 +205,7 @@ fn an_error_at_any_step_of_a_move_leaves_one_whole_log() {
 #[test]
 fn a_crash_at_any_step_of_a_deletion_is_not_taken_for_a_lost_log() {
     let steps = crash_at_each_step(
-        |logs, _| logs.delete(&name(), 0).expect("deleted"),
+        |logs, _| assert!(logs.delete_all(&[name()], 0).is_empty()),
         |disk| {
             assert_eq!(
                 with_logs(disk, |logs, _| logs.missing_logs()),
@@ -357,7 +357,7 @@ fn a_lost_write_takes_the_log_offline_whatever_happens_next() {
 fn an_idle_log_closes_its_files_but_not_before_the_disk_has_their_bytes() {
     let is_whole = |logs: &LogManager, disk: &Disk| {
         append_large(logs);
-        (0..3).for_each(|_| flush_dirs(&logs));
+        (0..3).for_each(|_| flush_dirs(logs));
         let open = std::fs::read_dir("/proc/self/fd")
             .expect("listed")
             .flatten();

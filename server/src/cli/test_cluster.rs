@@ -165,7 +165,7 @@ async fn run(arguments: &TestClusterArguments, parent: Option<Pid>) -> anyhow::R
     options.has_kafka_timing |= arguments.kafka_timing;
     options.first_client_port = arguments.port.unwrap_or_default();
     options.first_console_port = arguments.console.map(Option::unwrap_or_default);
-    let cluster = Arc::new(Cluster::with_options(plan, options)?.with_racks(&arguments.racks)?);
+    let cluster = Arc::new(Cluster::new(plan, options)?.with_racks(&arguments.racks)?);
     let is_ready = Cell::new(false);
     let served = tokio::select! {
         failed = serve(&cluster, secured.as_ref(), &is_ready) => failed,

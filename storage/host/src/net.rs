@@ -19,13 +19,6 @@ pub fn resolve(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     }
 }
 
-/// Binds `port` on all addresses of `name` that this machine has. Blocks as [`resolve`] does.
-///
-/// Fails if the port is in use on the address that the socket would report. Another address is left out with a warning.
-pub fn bind(name: &str, port: u16, options: BindOptions) -> io::Result<Box<dyn BoundSocket>> {
-    bind_beside(&[], name, port, options, Loopback::AsNamed)
-}
-
 /// Whether `address`, whose port has to be 0, is one of this machine. Sends nothing.
 #[doc(hidden)]
 pub fn is_own_address(address: SocketAddr) -> bool {
@@ -64,9 +57,12 @@ pub enum Loopback {
     Both,
 }
 
-/// As [`bind`], for one of several listeners. It leaves `neighbours`, the other hosts with this port, their addresses.
+/// Binds `port` on all addresses of `name` that this machine has, but leaves `neighbours`, the other hosts with this
+/// port, their addresses. Blocks as [`resolve`] does.
+///
+/// Fails if the port is in use on the address that the socket would report. Another address is left out with a warning.
 #[doc(hidden)]
-pub fn bind_beside(
+pub fn bind(
     neighbours: &[&str],
     name: &str,
     port: u16,
@@ -93,7 +89,7 @@ pub fn bind_beside(
 #[doc(hidden)]
 pub fn listen_on_loopback(port: u16) -> io::Result<Box<dyn ListeningSocket>> {
     let options = BindOptions::default();
-    bind_beside(&[], "127.0.0.1", port, options, Loopback::Both)?.listen(1024)
+    bind(&[], "127.0.0.1", port, options, Loopback::Both)?.listen(1024)
 }
 
 /// Identifies the [`Host`] that answers [resolve], so that a cache keeps the answers of different ones apart.

@@ -51,21 +51,11 @@ impl PendingRemoval {
 }
 
 impl LogManager {
-    /// Ends the log and renames its directory away; the files go in [`LogManager::delete_renamed`]. Works for an
-    /// offline partition too.
+    /// Ends the logs and renames their directories away; the files go in [`LogManager::delete_renamed`]. Works for
+    /// offline partitions too, and writes every checkpoint only once.
     ///
-    /// # Errors
-    /// When the partition is not here, or its directory cannot be renamed. [`LogManager::delete_renamed`] then tries
-    /// again, and until that succeeds no log of this name can be created.
-    pub fn delete(
-        &self,
-        topic_partition: &TopicPartition,
-        now_ms: i64,
-    ) -> Result<(), StorageError> {
-        first(self.delete_all(slice::from_ref(topic_partition), now_ms))
-    }
-
-    /// As [`LogManager::delete`] of each, but writes every checkpoint only once. Returns the errors.
+    /// Returns an error for each partition that is not here, or whose directory cannot be renamed.
+    /// [`LogManager::delete_renamed`] then tries again, and until that succeeds no log of this name can be created.
     #[must_use]
     pub fn delete_all(&self, partitions: &[TopicPartition], now_ms: i64) -> Failures {
         self.take_away(partitions, now_ms, Removal::Deleted)
@@ -75,7 +65,7 @@ impl LogManager {
     /// log that belongs to no partition of this broker. Nothing is ever deleted there.
     ///
     /// # Errors
-    /// Those of [`LogManager::delete`].
+    /// Those of [`LogManager::delete_all`].
     pub fn set_aside(
         &self,
         topic_partition: &TopicPartition,

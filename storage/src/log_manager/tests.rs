@@ -23,6 +23,13 @@ fn open(dirs: &[&Path]) -> LogManager {
     .expect("opened")
 }
 
+impl LogManager {
+    pub(crate) fn delete(&self, name: &TopicPartition, now_ms: i64) -> Result<(), StorageError> {
+        let mut failures = self.delete_all(std::slice::from_ref(name), now_ms);
+        failures.remove(name).map_or(Ok(()), Err)
+    }
+}
+
 fn change_settings(logs: &LogManager, change: impl FnOnce(&mut LogManagerSettings)) {
     let mut settings = LogManagerSettings::clone(&logs.settings.load());
     change(&mut settings);

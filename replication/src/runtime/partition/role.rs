@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
 use highwater_host::aside;
-use highwater_storage::{BrokerId, LeaderEpoch, Log, TopicId, TopicPartition};
+use highwater_storage::{BrokerId, LeaderEpoch, Log, LogConfig, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
 use super::at_end::LeadingEpoch;
@@ -18,7 +18,7 @@ use crate::runtime::error::PartitionError;
 use crate::runtime::flush_queues::Flushing;
 use crate::runtime::offset_watch::OffsetWatch;
 use crate::runtime::stored_log_start::StoredLogStart;
-use crate::runtime::topic_settings::TopicSettings;
+use crate::runtime::topic_settings::leader_config;
 use crate::runtime::traffic::TopicTraffic;
 use crate::state::conditional::Turns;
 use crate::state::isr::IsrProposal;
@@ -114,9 +114,9 @@ impl Partition {
         topic_id: TopicId,
         context: Arc<ReplicaContext>,
         log: Arc<Log>,
-        settings: &TopicSettings,
+        settings: &LogConfig,
     ) -> Self {
-        let replica = ReplicaState::new(context.local_broker(), settings.leader_config());
+        let replica = ReplicaState::new(context.local_broker(), leader_config(settings));
         let leadership = Leadership {
             leader: None,
             leader_epoch: replica.leader_epoch(),
@@ -173,15 +173,21 @@ impl Partition {
 
     /// Notes whether the topic's settings name this replica as an observer, and as a throttled
     /// leader or follower.
-    fn note_settings(&self, settings: &TopicSettings) {
+    fn note_settings(&self, settings: &LogConfig) {
         let (partition, broker) = (
             self.topic_partition.partition,
             self.context.local_broker().0,
         );
-        let is_observer = settings.observers.contains(&BrokerId(broker));
+        let is_observer = settings
+            .highwater_observer_replicas
+            .contains(&BrokerId(broker));
         self.is_observer.store(is_observer, Ordering::Relaxed);
-        let as_leader = settings.leader_throttled.contains(partition, broker);
-        let as_follower = settings.follower_throttled.contains(partition, broker);
+        let as_leader = settings
+            .leader_replication_throttled_replicas
+            .contains(partition, broker);
+        let as_follower = settings
+            .follower_replication_throttled_replicas
+            .contains(partition, broker);
         self.is_leader_throttled.store(as_leader, Ordering::Relaxed);
         self.is_follower_throttled
             .store(as_follower, Ordering::Relaxed);
@@ -401,12 +407,12 @@ impl Partition {
 
     /// Applies new topic settings to the log and the leader's state. A lower `min.insync.replicas`
     /// may advance the high watermark at once. Parked requests check again.
-    pub fn set_topic_settings(self: &Arc<Self>, settings: TopicSettings) {
+    pub fn set_topic_settings(self: &Arc<Self>, settings: LogConfig) {
         let deferred = {
             let mut role = aside::lock(&self.role);
-            let leader_config = settings.leader_config();
+            let leader_config = leader_config(&settings);
             self.note_settings(&settings);
-            self.log.set_config(settings.log);
+            self.log.set_config(settings);
             let offsets = self.offsets();
             let effects = self
                 .context

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use highwater_storage::{StorageError, TopicId, TopicPartition};
+use highwater_storage::{LogConfig, StorageError, TopicId, TopicPartition};
 use tokio::time::Instant;
 
 use super::ReplicaManager;
@@ -15,7 +15,6 @@ use crate::cluster::image::{ClusterImage, PartitionImage, TopicImage};
 use crate::cluster::topic_name::is_internal;
 use crate::runtime::error::PartitionError;
 use crate::runtime::partition::{FetcherChange, Leadership, Partition};
-use crate::runtime::topic_settings::TopicSettings;
 
 impl ReplicaManager {
     /// Removes a deleted topic, and stops its replicas on this broker. Returns the logs to delete.
@@ -133,7 +132,7 @@ impl ReplicaManager {
         index: i32,
         slot: &mut Replica,
         metadata: &PartitionImage,
-        settings: &TopicSettings,
+        settings: &LogConfig,
         now_ms: i64,
     ) {
         if metadata.leader == Some(self.local_broker()) {
@@ -179,7 +178,7 @@ impl ReplicaManager {
         &self,
         topic: &TopicImage,
         index: i32,
-        settings: &TopicSettings,
+        settings: &LogConfig,
         now_ms: i64,
     ) -> Result<Arc<Partition>, PartitionError> {
         let topic_partition = TopicPartition {
@@ -194,7 +193,7 @@ impl ReplicaManager {
             self.check_may_create(topic.id, &topic_partition, partition)?;
         }
         let create = || {
-            let config = settings.log.clone();
+            let config = settings.clone();
             self.logs
                 .get_or_create(&topic_partition, Some(topic.id), config, now_ms)
         };
@@ -211,7 +210,7 @@ impl ReplicaManager {
             Some(partition) if partition.replicas.len() > 1 => self.created.notify_one(),
             Some(_) => {}
             // The broker's defaults may have changed while the log was recovered.
-            None => log.set_config(settings.log.clone()),
+            None => log.set_config(settings.clone()),
         }
         let context = Arc::clone(&self.context);
         let partition = Partition::new(topic_partition, topic.id, context, log, settings);

@@ -28,7 +28,7 @@ impl ReplicaManager {
         for topic in image.topics() {
             warn_of_unusable(image, &topic.name);
         }
-        let config_of = |topic: &str| self.topic_settings(image, topic).log;
+        let config_of = |topic: &str| self.topic_settings(image, topic);
         let missing = self.logs.missing_logs();
         let duplicates = self.logs.load_logs(&config_of, now_ms);
 

@@ -39,7 +39,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use highwater_host::clock;
-use highwater_storage::{BrokerId, LogManager, TopicId};
+use highwater_storage::{BrokerId, LogConfig, LogManager, TopicId};
 #[doc(hidden)]
 pub use hosted::{HostedReplicas, TopicReplicas};
 use parking_lot::{Mutex, MutexGuard};
@@ -59,7 +59,7 @@ use super::error::PartitionError;
 use super::fetcher::ReplicaFetcherManager;
 use super::partition::{Leadership, Partition};
 pub use super::topic_settings::LogDefaults;
-use super::topic_settings::{TopicSettings, warn_of_unusable};
+use super::topic_settings::{topic_settings, warn_of_unusable};
 use crate::cluster::deletions::newly_recorded;
 use crate::cluster::delta::ClusterDelta;
 use crate::cluster::full_disks::Shortages;
@@ -275,8 +275,8 @@ impl ReplicaManager {
         self.leaderless.due.notified().await;
     }
 
-    fn topic_settings(&self, image: &ClusterImage, topic: &str) -> TopicSettings {
-        TopicSettings::of(image, topic, &self.log_defaults.load())
+    fn topic_settings(&self, image: &ClusterImage, topic: &str) -> LogConfig {
+        topic_settings(image, topic, &self.log_defaults.load())
     }
 
     /// The state that all partitions on this broker share: metadata, settings, clock, throttles and

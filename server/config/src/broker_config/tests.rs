@@ -294,7 +294,7 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 22] = [
+    const FOLLOWED_BY_A_PART: [&str; 24] = [
         "cordoned.log.dirs",
         "errors.deadletterqueue.auto.create.topics.enable",
         "errors.deadletterqueue.topic.name.prefix",
@@ -307,6 +307,8 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
         "log.cleaner.backoff.ms",
         "log.cleaner.dedupe.buffer.size",
         "log.cleaner.io.max.bytes.per.second",
+        "log.cleaner.threads",
+        "log.dir.min.free.bytes",
         "max.connection.creation.rate",
         "max.connections",
         "max.connections.per.ip",

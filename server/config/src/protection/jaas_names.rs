@@ -1,6 +1,7 @@
 //! JAAS keys and sections under a misspelt name. The listener that they were meant for falls back on the JAAS file, or
 //! on its section `KafkaServer`, and so lets other users in.
 
+use highwater_host::java::SystemProperties;
 use highwater_sasl::JaasFile;
 use strsim::levenshtein;
 
@@ -24,7 +25,7 @@ impl Protection<'_> {
         let Some(path) = path.filter(|_| !missing_keys.is_empty()) else {
             return;
         };
-        let file = match JaasFile::read(path) {
+        let file = match JaasFile::read(path, &SystemProperties::of_process()) {
             Ok(file) => file,
             Err(error) => {
                 findings.refusals.push(error.to_string());

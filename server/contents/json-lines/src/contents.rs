@@ -32,7 +32,6 @@ impl FromStr for Contents {
 
 /// What an Avro decimal in quotes has, where it could have either.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Decimals {
     Digits,
     /// One character for each byte.

@@ -81,15 +81,13 @@ pub trait Schemas: Send {
 
     fn encode(&mut self, choice: &Choice, json: &str) -> Result<Encoded>;
 
-    /// Also says how a string was read that its origin may have meant otherwise. By default, all origins spell alike.
+    /// Also says how a string was read that its origin may have meant otherwise.
     fn encode_from(
         &mut self,
-        _origin: Origin,
+        origin: Origin,
         choice: &Choice,
         json: &str,
-    ) -> Result<(Encoded, Option<String>)> {
-        Ok((self.encode(choice, json)?, None))
-    }
+    ) -> Result<(Encoded, Option<String>)>;
 
     /// The JSON of a key or value, or `None` if neither it nor its header names a schema.
     fn decode(&mut self, data: &[u8], header: Option<&[u8]>) -> Option<Result<String>>;

@@ -27,7 +27,6 @@ const SCHEMA_PREFIX_BYTES: usize = 5;
 /// Where in a record a search looks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Place {
     #[default]
     Anywhere,
@@ -106,7 +105,6 @@ pub fn is_whole_match(excerpt: &[String]) -> bool {
 
 /// What a search has found in one record.
 #[derive(Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Matches {
     pub key: Excerpt,
     pub value: Excerpt,

@@ -54,19 +54,8 @@ impl ReplicatedLog {
         Ok(config.max_message_bytes.min(config.segment_bytes as usize))
     }
 
-    /// Appends one record batch.
+    /// Appends one record batch, if it passes `check`.
     pub fn append(
-        &self,
-        partition: i32,
-        leader_epoch: i32,
-        batch: &Bytes,
-        now_ms: i64,
-    ) -> Result<Appended, ResponseError> {
-        self.append_checked(partition, leader_epoch, batch, TxnCheck::None, now_ms)
-    }
-
-    /// Appends one record batch of a transaction, if it passes `check`.
-    pub fn append_checked(
         &self,
         partition: i32,
         leader_epoch: i32,

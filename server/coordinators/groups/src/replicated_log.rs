@@ -62,7 +62,7 @@ impl OffsetsLog for ReplicatedOffsetsLog {
         };
         let batch = build(builder, records, now_ms)?;
         self.log
-            .append_checked(partition, leader_epoch, &batch, check, now_ms)
+            .append(partition, leader_epoch, &batch, check, now_ms)
     }
 
     fn read(

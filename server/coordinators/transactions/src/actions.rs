@@ -140,7 +140,7 @@ impl Actions {
         // If the shard is unloaded, the next one starts over from the log.
         let Ok(targets) = targets else { return };
         let (markers, owner) = (Arc::clone(&self.markers), shard.clone());
-        let send = move |targets: &[_]| markers.send_to(marker, targets);
+        let send = move |targets: &[_]| markers.send(marker, targets);
         let report = move |results: Vec<(MarkerTarget, MarkerResult)>| {
             let (mut written, mut ended) = (Vec::new(), BTreeMap::new());
             for (MarkerTarget { partition, .. }, result) in results {

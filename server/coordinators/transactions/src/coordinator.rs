@@ -186,21 +186,8 @@ impl TransactionCoordinator {
             .map(|outcome| outcome.map(|_| ()))
     }
 
-    /// For each partition, whether it is in the producer's ongoing transaction.
-    pub fn verify_partitions(
-        &self,
-        transactional_id: &str,
-        producer: ProducerIdAndEpoch,
-        partitions: &[TopicPartition],
-    ) -> Result<Vec<Result<(), ResponseError>>, ResponseError> {
-        let unknown = partitions
-            .iter()
-            .map(|it| (it.clone(), TxnPosition::UNKNOWN));
-        self.verify_positions(transactional_id, producer, &Vec::from_iter(unknown))
-    }
-
-    /// As [`verify_partitions`](Self::verify_partitions), but also refuses a partition whose leader has an earlier
-    /// transaction of the producer open.
+    /// For each partition, whether it is in the producer's ongoing transaction. Also refuses a partition whose leader
+    /// has an earlier transaction of the producer open.
     #[doc(hidden)]
     pub fn verify_positions(
         &self,

@@ -4,6 +4,7 @@ use highwater_coordinator::{
     Appended, Commit, CoordinatorLog, LoadedChunk, RecordSize, ReplicatedLog, append_batches,
     cut_into_batches, room_for_largest,
 };
+use highwater_storage::TxnCheck;
 use highwater_storage::record_batch::RecordBatchBuilder;
 use kafka_protocol::ResponseError;
 
@@ -40,7 +41,8 @@ impl CoordinatorLog<TransactionShard> for TransactionLog {
                 ResponseError::UnknownServerError
             })?;
             if is_growth {
-                self.0.append(partition, leader_epoch, &batch, now_ms)
+                self.0
+                    .append(partition, leader_epoch, &batch, TxnCheck::None, now_ms)
             } else {
                 (self.0).append_of_any_size(partition, leader_epoch, &batch, now_ms)
             }

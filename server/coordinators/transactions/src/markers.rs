@@ -1,6 +1,6 @@
 //! The interface between the coordinator and the leaders of a transaction's partitions.
 
-use futures_util::future::{BoxFuture, FutureExt, TryFutureExt};
+use futures_util::future::BoxFuture;
 use highwater_storage::TopicPartition;
 use kafka_protocol::ResponseError;
 
@@ -39,34 +39,19 @@ pub type MarkerResult = Result<Option<TxnOutcome>, ResponseError>;
 pub trait MarkerSender: Send + Sync + 'static {
     /// Returns a future for each partition, in order. It succeeds when the marker is committed or the topic is gone,
     /// and fails only if the leader knows a newer producer or coordinator; every other error is retried until the
-    /// future is dropped.
+    /// future is dropped. Outcomes are exchanged with the leaders.
     fn send(
         &self,
         marker: TxnMarker,
-        partitions: &[TopicPartition],
-    ) -> Vec<BoxFuture<'static, Result<(), ResponseError>>>;
-
-    /// As [`send`](Self::send), and exchanges outcomes with the leaders.
-    #[doc(hidden)]
-    fn send_to(
-        &self,
-        marker: TxnMarker,
         targets: &[MarkerTarget],
-    ) -> Vec<BoxFuture<'static, MarkerResult>> {
-        let partitions = Vec::from_iter(targets.iter().map(|target| target.partition.clone()));
-        let sent = self.send(marker, &partitions).into_iter();
-        sent.map(|written| written.map_ok(|()| None).boxed())
-            .collect()
-    }
+    ) -> Vec<BoxFuture<'static, MarkerResult>>;
 
     /// Has the leader, if there is one, write the marker of an earlier transaction again if it has lost it.
     #[doc(hidden)]
     fn repeat(
         &self,
-        _producer_id: i64,
-        _coordinator_epoch: i32,
-        _target: MarkerTarget,
-    ) -> BoxFuture<'static, MarkerResult> {
-        std::future::ready(Ok(None)).boxed()
-    }
+        producer_id: i64,
+        coordinator_epoch: i32,
+        target: MarkerTarget,
+    ) -> BoxFuture<'static, MarkerResult>;
 }

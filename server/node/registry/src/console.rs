@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use futures_util::future::BoxFuture;
 use highwater_console::{ChosenSchema, Decode, Decoded, NamedSchema, Schemas};
 use highwater_json_lines as json_lines;
+use highwater_subjects::Spelling;
 use highwater_subjects::{Decoder, Effort, Encoder, Subjects, Version};
 use serde_json::{Value, json};
 
@@ -101,9 +102,9 @@ impl Schemas for Shown {
         schema: &ChosenSchema,
         json: &str,
     ) -> Result<(Vec<u8>, Option<String>), String> {
-        let encoded = self.encoder(schema)?.encode_checked(json);
-        let (bytes, misfit) = encoded.map_err(|it| it.to_string())?;
-        Ok((bytes, misfit.map(|it| it.to_string())))
+        let encoded = self.encoder(schema)?.encode_spelt(json, Spelling::Own);
+        let checked = encoded.map_err(|it| it.to_string())?;
+        Ok((checked.data, checked.misfit.map(|it| it.to_string())))
     }
 
     fn example(&self, schema: &ChosenSchema) -> Result<Option<String>, String> {

@@ -203,7 +203,7 @@ fn bind(
         dual_stack: neighbours.is_empty(),
         ..BindOptions::default()
     };
-    net::bind_beside(&neighbours, host, *port, options, loopback)
+    net::bind(&neighbours, host, *port, options, loopback)
 }
 
 /// What one address is served with.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::{Buf as _, Bytes};
 use highwater_client::resolver::{Fallback, resolve};
 use highwater_client::{Client, ClientConfig, ClientError};
+use highwater_host::net::Loopback;
 use highwater_host::net::{BindOptions, BoundSocket, Connecting, ListeningSocket, Stream};
 use highwater_host::{Host, task};
 use highwater_wire::{CloseReason, Dispatched, Reply};
@@ -114,8 +115,14 @@ pub(crate) fn serve(handler: impl RequestHandler) -> SocketServer {
         advertised_host: NAME.to_owned(),
         advertised_port: PORT,
     };
-    let mut server =
-        SocketServer::bind(&[listener], NetworkConfig::default(), Arc::default()).unwrap();
+    let mut server = SocketServer::bind(
+        Loopback::AsNamed,
+        highwater_host::process_memory(),
+        &[listener],
+        NetworkConfig::default(),
+        Arc::default(),
+    )
+    .unwrap();
     server.start(&Arc::new(handler));
     server
 }

@@ -89,5 +89,5 @@ fn bind_socket(
         send_buffer_bytes: network.socket_send_buffer_bytes,
     };
     let backlog = i32::try_from(network.socket_listen_backlog_size).unwrap_or(i32::MAX);
-    net::bind_beside(&neighbours, &config.host, config.port, options, loopback)?.listen(backlog)
+    net::bind(&neighbours, &config.host, config.port, options, loopback)?.listen(backlog)
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 pub use highwater_config::settings::NetworkConfig;
 use highwater_host::net::Loopback;
-use highwater_host::process_memory;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -28,28 +27,8 @@ pub struct SocketServer {
 
 impl SocketServer {
     /// Binds every listener; none is accepted from yet. Must run inside a tokio runtime.
+    /// The budgets follow from `memory_bytes`, which the process may use.
     pub fn bind(
-        listeners: &[ListenerConfig],
-        config: NetworkConfig,
-        metrics: Arc<NetworkMetrics>,
-    ) -> Result<Self, BindError> {
-        Self::bind_within(process_memory(), listeners, config, metrics)
-    }
-
-    /// As [`bind`](Self::bind), as if the process could use `memory_bytes`.
-    #[doc(hidden)]
-    pub fn bind_within(
-        memory_bytes: usize,
-        listeners: &[ListenerConfig],
-        config: NetworkConfig,
-        metrics: Arc<NetworkMetrics>,
-    ) -> Result<Self, BindError> {
-        Self::bind_on(Loopback::AsNamed, memory_bytes, listeners, config, metrics)
-    }
-
-    /// As [`bind_within`](Self::bind_within), with a choice of what 127.0.0.1 stands for.
-    #[doc(hidden)]
-    pub fn bind_on(
         loopback: Loopback,
         memory_bytes: usize,
         listeners: &[ListenerConfig],

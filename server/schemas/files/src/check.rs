@@ -15,7 +15,6 @@ use crate::{Checked, Outcome, Registry, SchemaFile, SchemaFiles, Stored, Verdict
 
 /// How files are compared and registered.
 #[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct Options {
     /// A softly deleted version does not come back as the latest, unless its whole subject is deleted.
     pub keeps_deleted: bool,

@@ -110,7 +110,6 @@ impl fmt::Display for Outcome<'_> {
 }
 
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Checked<'a> {
     /// In the order of the files.
     pub outcomes: Vec<Outcome<'a>>,

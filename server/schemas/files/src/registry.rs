@@ -36,7 +36,6 @@ impl CallError {
 /// One version of a subject.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Stored {
     pub version: i32,
     pub id: i32,

@@ -11,7 +11,6 @@ use crate::json::Json;
 const MAX_LOSSES: usize = 100;
 
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Adapted {
     pub json: String,
     /// Each field that was left out and each symbol that was replaced, in words.

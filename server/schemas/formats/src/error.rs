@@ -44,7 +44,6 @@ pub(crate) enum Cause {
 
 /// A limit that was reached. It says nothing about whether the schema or the record is valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Limit {
     #[error("the schemas are too complex to be checked within the limit on work")]
     Work,

@@ -97,7 +97,10 @@ mod tests {
     fn example(format: Format, text: &str, message: Option<&str>) -> Option<String> {
         let schema = Schema::parse(format, text, &[], Origin::New).unwrap();
         let example = schema.example(message).unwrap()?;
-        let (_, misfit) = schema.encode_checked(&example, message).unwrap();
+        let misfit = schema
+            .encode_spelt(&example, message, crate::Spelling::Own)
+            .unwrap()
+            .misfit;
         assert!(misfit.is_none(), "{misfit:?}");
         Some(example)
     }

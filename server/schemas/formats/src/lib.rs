@@ -29,7 +29,6 @@ pub use work::Work;
 
 /// A `schemaType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Format {
     Avro,
     Json,
@@ -61,7 +60,6 @@ impl std::str::FromStr for Format {
 
 /// A `compatibilityPolicy`. It matters only to JSON Schema.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Policy {
     #[default]
     Strict,
@@ -85,7 +83,6 @@ pub type Import<'a> = (&'a str, &'a str);
 
 /// Where the text of a schema comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Origin {
     /// A client wants to register it, so all rules apply.
     New,
@@ -274,20 +271,8 @@ impl Schema {
         }
     }
 
-    /// As [`encode`](Self::encode), and reports a value that fits its Avro type but not its logical type.
-    ///
-    /// # Errors
-    /// Those of `encode`.
-    pub fn encode_checked(
-        &self,
-        json: &str,
-        message: Option<&str>,
-    ) -> Result<(Vec<u8>, Option<Error>)> {
-        let checked = self.encode_spelt(json, message, Spelling::Own)?;
-        Ok((checked.data, checked.misfit))
-    }
-
-    /// As [`encode_checked`](Self::encode_checked), for JSON that another program may have printed.
+    /// As [`encode`](Self::encode), for JSON that another program may have printed. Reports a value that fits its Avro
+    /// type but not its logical type.
     #[doc(hidden)]
     pub fn encode_spelt(
         &self,

@@ -4,7 +4,6 @@ use crate::{Format, Result, avro, json_schema, protobuf};
 
 /// What a schema offers to others and needs from them, which can be read before its references are known.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Names {
     /// The full name of an Avro schema's outermost type, or the `$id` of a JSON Schema.
     pub own: Option<String>,

@@ -42,7 +42,6 @@ pub struct Call {
     pub(crate) body: Option<Vec<u8>>,
 }
 
-#[non_exhaustive]
 pub struct Decision {
     /// To be appended as one batch at the offset of the state, or else the call is decided again.
     pub records: Vec<Record>,

@@ -17,7 +17,6 @@ use crate::state::{Version, Visibility};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-#[non_exhaustive]
 pub enum Level {
     None,
     #[default]

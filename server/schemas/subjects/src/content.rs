@@ -28,7 +28,6 @@ const RULE_KEYS: [&str; 11] = [
 
 #[derive(Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE", from = "String")]
-#[non_exhaustive]
 pub enum SchemaType {
     #[default]
     Avro,
@@ -76,7 +75,6 @@ pub struct Content {
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Reference {
     pub name: String,
     pub subject: String,

@@ -11,7 +11,6 @@ pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// The `error_code` of a response, by which clients tell failures apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Code {
     BadRequest = 400,
     Unauthorized = 401,
@@ -69,7 +68,6 @@ impl fmt::Display for Place {
 }
 
 #[derive(Debug, Clone, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     // The form of a request or a record.
     #[error("Highwater does not support {method} {path}")]

@@ -40,6 +40,7 @@ pub use call::{Call, Context, Decision};
 pub use compatibility::Level;
 pub use content::{Content, Reference, SchemaType};
 pub use error::{Code, Error, Place};
+pub use highwater_schema_formats::Spelling;
 pub use identity::VERSION_KEY;
 pub use routes::Freshness;
 pub use settings::Mode;

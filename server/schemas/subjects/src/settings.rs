@@ -51,7 +51,6 @@ pub(crate) struct Config {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
-#[non_exhaustive]
 pub enum Mode {
     ReadWrite,
     ReadOnly,

@@ -31,7 +31,6 @@ pub struct Decoder {
 }
 
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Decoded {
     pub json: String,
     pub id: i32,
@@ -40,7 +39,6 @@ pub struct Decoded {
 }
 
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Undecoded {
     pub reason: Error,
     /// Newer [`Subjects`] may have the schema, or the subject.
@@ -219,19 +217,13 @@ impl Encoder {
 
     /// Byte 0, the id and the payload, or why `json` does not fit the schema.
     pub fn encode(&self, json: &str) -> highwater_schema_formats::Result<Vec<u8>> {
-        Ok(self.encode_checked(json)?.0)
+        Ok(self
+            .encode_spelt(json, highwater_schema_formats::Spelling::Own)?
+            .data)
     }
 
-    /// As [`encode`](Self::encode), with a warning if a value does not fit its logical type.
-    pub fn encode_checked(
-        &self,
-        json: &str,
-    ) -> highwater_schema_formats::Result<(Vec<u8>, Option<highwater_schema_formats::Error>)> {
-        let checked = self.encode_spelt(json, highwater_schema_formats::Spelling::Own)?;
-        Ok((checked.data, checked.misfit))
-    }
-
-    /// As [`encode_checked`](Self::encode_checked), for JSON that another program may have printed.
+    /// As [`encode`](Self::encode), for JSON that another program may have printed, with a warning if a value does
+    /// not fit its logical type.
     #[doc(hidden)]
     pub fn encode_spelt(
         &self,

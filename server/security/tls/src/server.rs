@@ -144,11 +144,6 @@ impl ServerTls {
         self.files.changed()
     }
 
-    /// When the first certificate of the chain expires, up to its authority, in milliseconds since 1970.
-    pub fn expires_at_ms(&self) -> i64 {
-        self.first_to_expire().1
-    }
-
     /// The subject of that certificate, and its end.
     #[doc(hidden)]
     pub fn first_to_expire(&self) -> (String, i64) {

@@ -150,7 +150,7 @@ impl<'a> Settling<'a> {
     }
 
     fn client(&self) -> Client {
-        let mut properties = ClientProperties::load(self.client_file.as_deref())?;
+        let mut properties = ClientProperties::load(self.client_file.as_deref(), &[])?;
         for key in ["default.api.timeout.ms", "request.timeout.ms"] {
             properties.set(key, &CALL_TIMEOUT_MS.to_string());
         }

@@ -12,6 +12,7 @@ use highwater_broker::api::{CloseReason, RequestContext};
 use highwater_network::{
     ListenerConfig, ListenerKind, NetworkConfig, NetworkMetrics, RequestHandler, SocketServer,
 };
+use highwater_host::net::Loopback;
 use kafka_protocol::messages::ApiVersionsResponse;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, Protocol, Socket, Type};
@@ -70,7 +71,14 @@ fn without_descriptors_clients_are_turned_away_and_served_again_when_there_are_s
         advertised_port: 0,
     };
     let config = NetworkConfig::default();
-    let mut server = SocketServer::bind(&[listener], config, Arc::clone(&metrics)).unwrap();
+    let mut server = SocketServer::bind(
+        Loopback::AsNamed,
+        highwater_host::process_memory(),
+        &[listener],
+        config,
+        Arc::clone(&metrics),
+    )
+    .unwrap();
     server.start(&Arc::new(Echo));
     let address = server.listeners()[0].local_address;
 

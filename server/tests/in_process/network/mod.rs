@@ -15,6 +15,7 @@ use bytes::{Buf, Bytes};
 use highwater_broker::api::table::Dispatched;
 use highwater_broker::api::{CloseReason, Reply, RequestContext, ResponseBody};
 use highwater_host::held_port::HeldPort;
+use highwater_host::net::Loopback;
 use highwater_network::{
     ListenerConfig, ListenerKind, NetworkConfig, NetworkMetrics, RequestHandler, SocketServer,
 };
@@ -222,8 +223,14 @@ impl Served {
         });
         let metrics = Arc::new(NetworkMetrics::default());
         let guard = runtime.handle.enter();
-        let mut server =
-            SocketServer::bind_within(memory_bytes, &listeners, config, metrics.clone()).unwrap();
+        let mut server = SocketServer::bind(
+            Loopback::AsNamed,
+            memory_bytes,
+            &listeners,
+            config,
+            metrics.clone(),
+        )
+        .unwrap();
         server.start(&script);
         let address = server.listeners()[0].local_address;
         drop(guard);

@@ -330,8 +330,15 @@ fn an_ipv6_listener_may_have_the_port_of_the_ipv4_wildcard() {
         port,
         ..listener(host)
     };
-    let bind =
-        |listeners: &[_]| SocketServer::bind(listeners, NetworkConfig::default(), Arc::default());
+    let bind = |listeners: &[_]| {
+        SocketServer::bind(
+            Loopback::AsNamed,
+            highwater_host::process_memory(),
+            listeners,
+            NetworkConfig::default(),
+            Arc::default(),
+        )
+    };
     let has_ipv6 = std::net::TcpListener::bind("[::1]:0").is_ok();
     let alone = bind(&[on("0.0.0.0", 0)]).unwrap();
     let port = alone.listeners()[0].local_address.port();
@@ -353,7 +360,14 @@ fn listeners_know_their_real_port_and_may_advertise_another_host() {
     };
     let listeners = [listener("INTERNAL"), other];
     let config = NetworkConfig::default();
-    let server = SocketServer::bind(&listeners, config, Arc::default()).unwrap();
+    let server = SocketServer::bind(
+        Loopback::AsNamed,
+        highwater_host::process_memory(),
+        &listeners,
+        config,
+        Arc::default(),
+    )
+    .unwrap();
     let [internal, external] = server.listeners() else {
         panic!("two listeners")
     };
@@ -370,7 +384,13 @@ fn listeners_know_their_real_port_and_may_advertise_another_host() {
         port: internal.local_address.port(),
         ..listener("TAKEN")
     };
-    let error = SocketServer::bind(&[taken], NetworkConfig::default(), Arc::default());
+    let error = SocketServer::bind(
+        Loopback::AsNamed,
+        highwater_host::process_memory(),
+        &[taken],
+        NetworkConfig::default(),
+        Arc::default(),
+    );
     let text = error.err().expect("the port is taken").to_string();
     assert!(
         text.contains("TAKEN") && text.contains("127.0.0.1"),

@@ -31,6 +31,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use highwater_host::{net, task};
 use highwater_test_cluster::Cluster;
+use highwater_test_cluster::plan::Options;
 use highwater_web::{WebSecurity, WebServer};
 use tokio::sync::mpsc;
 use uuid::Uuid;
@@ -66,7 +67,7 @@ impl Playground {
     ) -> anyhow::Result<Self> {
         let first_port = ports.first;
         let plan = Plan { first_port };
-        let cluster = Arc::new(Cluster::new(plan.cluster(data_dir))?);
+        let cluster = Arc::new(Cluster::new(plan.cluster(data_dir), Options::default())?);
         let world = Arc::new(World::new(plan, Arc::clone(&cluster)));
         let told = Arc::downgrade(&world);
         cluster.observe_decisions(Arc::new(move |before, after| {

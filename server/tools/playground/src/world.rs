@@ -340,7 +340,8 @@ mod tests {
         let plan = Plan { first_port: 9640 };
         let mut of_cluster = plan.cluster(data_dir);
         of_cluster.first_port = None;
-        World::new(plan, Arc::new(Cluster::new(of_cluster).expect("ports")))
+        let cluster = Cluster::new(of_cluster, Default::default()).expect("ports");
+        World::new(plan, Arc::new(cluster))
     }
 
     #[tokio::test]

@@ -82,16 +82,8 @@ impl Cluster {
     /// cluster's network traffic.
     ///
     /// # Errors
-    /// When a port is in use, or a setting is invalid.
-    pub fn new(plan: Plan) -> anyhow::Result<Self> {
-        Self::with_options(plan, Options::default())
-    }
-
-    /// Like [`new`](Self::new), with options for strict mode and consoles.
-    ///
-    /// # Errors
     /// When a port is in use or a setting is invalid, and in strict mode when a setting is unknown.
-    pub fn with_options(mut plan: Plan, options: Options) -> anyhow::Result<Self> {
+    pub fn new(mut plan: Plan, options: Options) -> anyhow::Result<Self> {
         ensure!(
             (1..=MAX_BROKERS).contains(&plan.brokers),
             "a test cluster has 1 to {MAX_BROKERS} brokers"

@@ -156,7 +156,7 @@ impl EmbeddedCluster {
             .build()?;
         let cluster = {
             let _entered = runtime.enter();
-            Cluster::with_options(plan, options).and_then(|cluster| cluster.with_racks(racks))
+            Cluster::new(plan, options).and_then(|cluster| cluster.with_racks(racks))
         };
         let this = match cluster {
             Ok(cluster) => Self {

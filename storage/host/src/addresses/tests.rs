@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 
 use super::*;
 use crate::Host;
-use crate::net::{Loopback, bind_beside};
+use crate::net::{Loopback, bind};
 
 /// A machine on which a name is the list of its addresses, and a client always waits on every socket.
 #[derive(Default)]
@@ -86,7 +86,7 @@ impl ListeningSocket for Socket {
 
 /// The addresses of a listener's first two clients. The first is also the address that it reports.
 async fn clients(neighbours: &[&str], name: &str, port: u16) -> Result<String, io::ErrorKind> {
-    let bound = bind_beside(
+    let bound = bind(
         neighbours,
         name,
         port,

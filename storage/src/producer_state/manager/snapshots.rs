@@ -57,11 +57,6 @@ impl ProducerStateManager {
         ProducerSnapshot { entries }
     }
 
-    /// Offset of the latest snapshot that was taken or loaded.
-    pub fn last_snapshot_offset(&self) -> i64 {
-        self.last_snapshot_offset
-    }
-
     /// Whether batches have been applied since the latest snapshot.
     pub fn is_snapshot_due(&self) -> bool {
         self.map_end_offset > self.last_snapshot_offset

@@ -1,8 +1,14 @@
 //! The types that a field of [`LogConfig`](super::LogConfig) can have.
 
+use std::marker::PhantomData;
+use std::sync::Arc;
+
 use super::keys::number;
-use super::types::{CleanupPolicy, CompressionType, MessageTimestampType};
+use super::types::{
+    CleanupPolicy, CompressionType, MessageTimestampType, ThrottledReplicas, Unused,
+};
 use super::value::{ConfigType, ConfigValue};
+use crate::BrokerId;
 
 pub(super) trait Field {
     /// The type of the key that sets such a field.
@@ -25,6 +31,14 @@ macro_rules! whole_number {
 }
 
 whole_number!(i32: Int, u32: Int, usize: Int, i64: Long);
+
+impl<T: Field> Field for Unused<T> {
+    const KIND: ConfigType = T::KIND;
+
+    fn of(_: &ConfigValue) -> Self {
+        Self(PhantomData)
+    }
+}
 
 impl Field for f64 {
     const KIND: ConfigType = ConfigType::Double;
@@ -49,7 +63,7 @@ impl Field for CleanupPolicy {
     const KIND: ConfigType = ConfigType::List;
 
     fn of(value: &ConfigValue) -> Self {
-        let has = |name| matches!(value, ConfigValue::List(items) if items.iter().any(|item| item == name));
+        let has = |name| items(value).iter().any(|item| item == name);
         Self {
             delete: has("delete"),
             compact: has("compact"),
@@ -80,5 +94,37 @@ impl Field for MessageTimestampType {
             "LogAppendTime" => Self::LogAppendTime,
             _ => Self::CreateTime,
         }
+    }
+}
+
+fn items(value: &ConfigValue) -> &[String] {
+    match value {
+        ConfigValue::List(items) => items,
+        _ => &[],
+    }
+}
+
+impl Field for ThrottledReplicas {
+    const KIND: ConfigType = ConfigType::List;
+
+    fn of(value: &ConfigValue) -> Self {
+        let pair = |item: &String| {
+            let (partition, broker) = item.split_once(':')?;
+            Some((partition.parse().ok()?, broker.parse().ok()?))
+        };
+        match items(value) {
+            [] => Self::None,
+            [one] if one == "*" => Self::All,
+            items => Self::Of(items.iter().filter_map(pair).collect()),
+        }
+    }
+}
+
+impl Field for Arc<[BrokerId]> {
+    const KIND: ConfigType = ConfigType::List;
+
+    fn of(value: &ConfigValue) -> Self {
+        let ids = items(value).iter().filter_map(|id| id.parse().ok());
+        ids.map(BrokerId).collect()
     }
 }

@@ -43,7 +43,7 @@ pub(super) enum Limits {
     Ratio,
     OneOf(&'static [&'static str]),
     EachOneOf(&'static [&'static str]),
-    ThrottledReplicas,
+    ReplicaPairs,
     BrokerIds,
 }
 
@@ -145,7 +145,7 @@ impl Limits {
             (Self::EachOneOf(names), ConfigValue::List(items)) => {
                 items.iter().try_for_each(|item| one_of(names, item))
             }
-            (Self::ThrottledReplicas, ConfigValue::List(items)) => {
+            (Self::ReplicaPairs, ConfigValue::List(items)) => {
                 if is_throttled_replicas(items) {
                     Ok(())
                 } else {

@@ -14,7 +14,9 @@ use std::collections::BTreeMap;
 
 pub use keys::{BrokerSynonym, TopicConfigKey};
 pub use table::{LogConfig, TOPIC_CONFIG_KEYS, topic_config_key};
-pub use types::{CleanupPolicy, CompressionType, ConfigError, MessageTimestampType};
+pub use types::{
+    CleanupPolicy, CompressionType, ConfigError, MessageTimestampType, ThrottledReplicas, Unused,
+};
 pub use value::{ConfigType, ConfigValue};
 
 impl LogConfig {

@@ -265,3 +265,23 @@ fn a_request_is_refused_only_for_what_it_changes() {
         assert_eq!(judged.is_ok(), is_accepted, "{change:?}");
     }
 }
+
+#[test]
+fn throttled_replicas_are_none_all_or_pairs() {
+    let stored = |text: &str| {
+        let own = [(
+            "leader.replication.throttled.replicas".to_owned(),
+            text.to_owned(),
+        )];
+        LogConfig::from_stored(&BTreeMap::new(), &own.into()).leader_replication_throttled_replicas
+    };
+    assert_eq!(stored(""), ThrottledReplicas::None);
+    assert_eq!(stored("*"), ThrottledReplicas::All);
+    let of = stored("0:1, 2:3");
+    assert_eq!(of, ThrottledReplicas::Of([(0, 1), (2, 3)].into()));
+    assert_eq!(stored("0:1,,2:3"), of);
+    assert!(of.contains(2, 3));
+    assert!(!of.contains(0, 3));
+    assert!(ThrottledReplicas::All.contains(9, 9));
+    assert!(!ThrottledReplicas::None.contains(0, 1));
+}

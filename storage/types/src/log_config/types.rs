@@ -1,5 +1,33 @@
 //! The values of a log's settings that are no numbers, and why a setting is refused.
 
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+/// A setting of the type `T` that is checked and described, but whose value changes nothing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unused<T>(pub(super) PhantomData<T>);
+
+/// Which replicas of a topic are throttled (`*.replication.throttled.replicas`).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ThrottledReplicas {
+    None,
+    All,
+    /// These partitions on these brokers. The logs of a topic share the list.
+    Of(Arc<[(i32, i32)]>),
+}
+
+impl ThrottledReplicas {
+    /// Whether a partition is throttled on a broker.
+    #[must_use]
+    pub fn contains(&self, partition: i32, broker: i32) -> bool {
+        match self {
+            Self::None => false,
+            Self::All => true,
+            Self::Of(pairs) => pairs.contains(&(partition, broker)),
+        }
+    }
+}
+
 /// Why a topic configuration was refused. The server answers INVALID_CONFIG with this text.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum ConfigError {

@@ -9,9 +9,9 @@ use tokio::sync::{mpsc, oneshot};
 use super::super::followed::Limits;
 use super::*;
 use crate::runtime::settings::ReplicaSettings;
-use crate::runtime::topic_settings::TopicSettings;
 use crate::state::follower::FollowerState;
-use crate::state::replication_quota::{QuotaConfig, ThrottledReplicas};
+use crate::state::replication_quota::QuotaConfig;
+use highwater_storage::log_config::ThrottledReplicas;
 
 type Parked = (FetchRequest, oneshot::Sender<Vec<FetchedPartition>>);
 
@@ -102,7 +102,7 @@ impl Crowd {
         let topic_id = fixture.partition.topic_id();
         let partition = |number| {
             let (name, config) = (TopicPartition::new("t", number), LogConfig::default());
-            let settings = TopicSettings::from(config.clone());
+            let settings = config.clone();
             let log = (fixture.logs).get_or_create(&name, Some(topic_id), config, NOW_MS);
             let (context, log) = (Arc::clone(&fixture.context), log.expect("made"));
             let partition = Arc::new(Partition::new(name, topic_id, context, log, &settings));
@@ -287,9 +287,9 @@ async fn a_log_start_that_moves_without_the_fetcher_is_told() {
 #[tokio::test(start_paused = true)]
 async fn a_fetch_looks_only_at_the_partitions_that_have_changed() {
     let crowd = Crowd::new();
-    let throttled = TopicSettings {
-        follower_throttled: ThrottledReplicas::All,
-        ..TopicSettings::from(LogConfig::default())
+    let throttled = LogConfig {
+        follower_replication_throttled_replicas: ThrottledReplicas::All,
+        ..LogConfig::default()
     };
     crowd.partitions[9].set_topic_settings(throttled);
     let all = FollowedPartitions::default();
@@ -367,9 +367,9 @@ async fn throttled_partitions_take_turns() {
         ..ReplicaSettings::default()
     });
     for partition in &crowd.partitions[..3] {
-        partition.set_topic_settings(TopicSettings {
-            follower_throttled: ThrottledReplicas::All,
-            ..TopicSettings::from(LogConfig::default())
+        partition.set_topic_settings(LogConfig {
+            follower_replication_throttled_replicas: ThrottledReplicas::All,
+            ..LogConfig::default()
         });
     }
     (0..4).for_each(|number| crowd.follow(number));

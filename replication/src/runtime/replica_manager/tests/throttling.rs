@@ -5,8 +5,8 @@ use highwater_storage::LogConfig;
 use super::*;
 use crate::cluster::topic_rules::OBSERVER_REPLICAS;
 use crate::runtime::testing::Fixture;
-use crate::runtime::topic_settings::TopicSettings;
-use crate::state::replication_quota::{QuotaConfig, ThrottledReplicas};
+use crate::state::replication_quota::QuotaConfig;
+use highwater_storage::log_config::ThrottledReplicas;
 
 /// Broker 3 has left the ISR and lacks 20 batches; then it is reached again.
 async fn lagging(cluster: &Cluster) {
@@ -131,9 +131,9 @@ async fn a_quick_follower_does_not_take_all_of_the_leaders_throttle() {
         leader_throttle,
         ..ReplicaSettings::default()
     });
-    leading.partition.set_topic_settings(TopicSettings {
-        leader_throttled: ThrottledReplicas::All,
-        ..TopicSettings::from(LogConfig::default())
+    leading.partition.set_topic_settings(LogConfig {
+        leader_replication_throttled_replicas: ThrottledReplicas::All,
+        ..LogConfig::default()
     });
     let mut offsets = [0, 0];
     let mut served = Vec::new();

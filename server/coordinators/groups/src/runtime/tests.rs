@@ -153,9 +153,12 @@ async fn commits_take_effect_in_the_order_of_the_log() {
     let (high_watermark, _) = watch::channel(0);
     let log = MemoryLog::new(Some(high_watermark.clone()));
     let coordinator = coordinator(log);
-    let answers: Vec<_> = (1..=5)
-        .map(|offset| coordinator.commit_offsets(&commit_request("g", offset)))
-        .collect();
+    let mut answers = Vec::new();
+    for offset in 1..=5 {
+        answers.push(coordinator.commit_offsets(&commit_request("g", offset)));
+        // Commits of the same millisecond would share a batch.
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
     assert_eq!(committed(&coordinator, "g"), None);
     high_watermark.send_replace(3);
     let mut answers = answers.into_iter();
@@ -208,6 +211,8 @@ async fn a_failed_append_is_answered_as_the_group_api_says() {
         *log.error.lock() = Some(append_error);
         let answer = wait(coordinator.commit_offsets(&commit_request("g", 1))).await;
         assert_eq!(answer, Err(answered));
+        // A shared batch that is refused would be tried again.
+        tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert_eq!(committed(&coordinator, "g"), None);
     assert_eq!(

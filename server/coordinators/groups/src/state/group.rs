@@ -135,11 +135,6 @@ impl Group {
         self.state
     }
 
-    /// The protocol type of its members, or of its last members.
-    pub fn protocol_type(&self) -> Option<&Arc<str>> {
-        self.protocol_type.as_ref()
-    }
-
     pub fn offsets(&self) -> &TopicOffsets {
         &self.offsets
     }

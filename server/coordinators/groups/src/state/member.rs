@@ -45,11 +45,6 @@ impl Member {
         &self.id
     }
 
-    /// `group.instance.id` of a static member.
-    pub fn instance_id(&self) -> Option<&Arc<str>> {
-        self.instance_id.as_ref()
-    }
-
     /// What the leader assigned to the member.
     pub fn assignment(&self) -> &Bytes {
         &self.assignment

@@ -26,7 +26,7 @@ impl BoundListeners {
     /// When one cannot be bound; the text names it.
     pub fn bind(config: &BrokerConfig, loopback: Loopback) -> Result<Self, BindError> {
         let metrics = Arc::new(NetworkMetrics::default());
-        let server = SocketServer::bind_on(
+        let server = SocketServer::bind(
             loopback,
             highwater_host::process_memory(),
             &config.network_listeners(),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use highwater_config::{
     ListenerSecurityConfig, MechanismConfig, OutgoingSecurityConfig, SecurityConfig,
 };
+use highwater_host::java::SystemProperties;
 use highwater_network::{ListenerSasl, OfferedMechanism};
 use highwater_sasl::{ClientLogin, Credentials, JaasEntry, JaasFile, SaslError, ServerMechanism};
 use tokio::sync::Notify;
@@ -19,7 +20,8 @@ impl Logins {
             .any(|listener| listener.protocol.has_sasl());
         let own = config.controller.iter().any(|to| to.mechanism.is_some());
         let path = config.jaas_file.as_ref().filter(|_| served || own);
-        path.map(JaasFile::read).transpose().map(Logins)
+        let read = path.map(|path| JaasFile::read(path, &SystemProperties::of_process()));
+        read.transpose().map(Logins)
     }
 
     fn section(&self, listener: &str) -> Option<&[JaasEntry]> {

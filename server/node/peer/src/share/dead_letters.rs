@@ -15,7 +15,7 @@ use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::image::DEAD_LETTER_TOPIC_KEY;
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
-use highwater_replication::runtime::topic_settings::TopicSettings;
+use highwater_replication::runtime::topic_settings::topic_settings;
 use highwater_replication::state::commit::Acks;
 use highwater_storage::{AppendOrigin, TopicPartition};
 use kafka_protocol::ResponseError;
@@ -139,9 +139,7 @@ impl DeadLetterWriter {
     #[doc(hidden)]
     pub fn max_letter_bytes(&self, topic: &str) -> usize {
         let defaults = &self.config.current().topic_defaults;
-        TopicSettings::of(&self.metadata.image(), topic, defaults)
-            .log
-            .max_message_bytes
+        topic_settings(&self.metadata.image(), topic, defaults).max_message_bytes
     }
 
     async fn try_write(
@@ -158,7 +156,7 @@ impl DeadLetterWriter {
         let leader = leader.and_then(|it| image.broker(it.leader?));
         let leader = leader
             .ok_or_else(|| DeadLetterError::transient(format!("{partition} has no leader")))?;
-        let log = TopicSettings::of(&image, topic, &self.config.current().topic_defaults).log;
+        let log = topic_settings(&image, topic, &self.config.current().topic_defaults);
         let mut max_bytes = MAX_BATCH_BYTES.min(log.max_message_bytes);
         let mut bare = None;
         while let Some(first) = letters.get(*written) {
@@ -240,7 +238,9 @@ impl DeadLetterWriter {
             let message = format!("{topic} is being created");
             return Err(DeadLetterError::transient(message));
         }
-        if !image.takes_dead_letters(topic) {
+        if !topic_settings(&image, topic, &current.topic_defaults)
+            .errors_deadletterqueue_group_enable
+        {
             let message = format!("{topic} does not have {DEAD_LETTER_TOPIC_KEY}=true");
             return Err(DeadLetterError::lasting(message));
         }

@@ -11,8 +11,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use futures_util::{FutureExt, TryFutureExt};
 use highwater_client::Backoff;
 use highwater_config::BrokerConfig;
 use highwater_host::random;
@@ -94,19 +94,6 @@ impl MarkerChannel {
 
 impl MarkerSender for MarkerChannel {
     fn send(
-        &self,
-        marker: TxnMarker,
-        partitions: &[TopicPartition],
-    ) -> Vec<BoxFuture<'static, Result<(), ResponseError>>> {
-        let targets = partitions.iter().map(|partition| MarkerTarget {
-            partition: partition.clone(),
-            earlier: Vec::new(),
-        });
-        let sent = self.send_to(marker, &Vec::from_iter(targets)).into_iter();
-        sent.map(|written| written.map_ok(drop).boxed()).collect()
-    }
-
-    fn send_to(
         &self,
         marker: TxnMarker,
         targets: &[MarkerTarget],

@@ -186,13 +186,7 @@ impl JaasFile {
     ///
     /// # Errors
     /// The path, and the place and kind of the mistake, without any of the text.
-    pub fn read(path: impl AsRef<Path>) -> Result<Self, SaslError> {
-        Self::read_with(path.as_ref(), &SystemProperties::of_process())
-    }
-
-    /// As [`read`](Self::read), with these system properties.
-    #[doc(hidden)]
-    pub fn read_with(path: &Path, properties: &SystemProperties) -> Result<Self, SaslError> {
+    pub fn read(path: &Path, properties: &SystemProperties) -> Result<Self, SaslError> {
         let error = |reason| SaslError::new(format!("the JAAS file {}", path.display()), reason);
         let bytes = highwater_host::fs::read(path).map_err(|cause| error(cause.to_string()))?;
         let text = decode_mostly_utf8(&bytes)

@@ -8,7 +8,7 @@ fn users_of(text: &[u8], options: &str) -> Result<Vec<String>, String> {
     let words = Vec::from_iter(words.map(|word| if word == b"PLAIN" { module } else { word }));
     std::fs::write(&file, words.join(&b' ')).unwrap();
     let java = SystemProperties::of_tool(|name| (name == "KAFKA_OPTS").then(|| options.to_owned()));
-    let file = JaasFile::read_with(file.path(), &java).map_err(|error| error.reason)?;
+    let file = JaasFile::read(file.path(), &java).map_err(|error| error.reason)?;
     let entries = entries(
         Mechanism::Plain,
         &Settings::new(),

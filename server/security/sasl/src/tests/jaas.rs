@@ -57,7 +57,8 @@ async fn a_listener_has_its_own_section_or_the_common_one() {
         "-Dx=y -Djava.security.auth.login.config={} -ea",
         path.display()
     );
-    let file = JaasFile::read(JaasFile::path_in(&opts).unwrap()).unwrap();
+    let java = highwater_host::java::SystemProperties::of_process();
+    let file = JaasFile::read(&JaasFile::path_in(&opts).unwrap(), &java).unwrap();
     let none = Settings::new();
     let client = ClientLogin::new(Mechanism::Plain, &none, file.entries_for_client()).unwrap();
     let own_entry = with_entry(Mechanism::Plain, &[("user_a", "2")]);

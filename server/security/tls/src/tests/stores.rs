@@ -275,7 +275,7 @@ fn what_an_authority_makes_is_read_again() {
     );
     let server = server(&words);
     check_handshake(&server, &client(&words)).unwrap();
-    assert_eq!(server.expires_at_ms(), days(10).end / 1000 * 1000);
+    assert_eq!(server.first_to_expire().1, days(10).end / 1000 * 1000);
     assert!(matches!(&server.warnings()[..], [only] if only.contains("CN=broker expires on")));
 
     std::fs::write(&trust, authority.trust_store()).unwrap();
@@ -302,7 +302,7 @@ fn an_authority_that_ends_first_is_named() {
         issued.certificate_pem(),
     );
     let server = ServerTls::new(&settings).unwrap();
-    assert!(server.expires_at_ms() <= days(3).end);
+    assert!(server.first_to_expire().1 <= days(3).end);
     assert!(matches!(&server.warnings()[..], [only] if only.contains("CN=ca expires on")));
 }
 

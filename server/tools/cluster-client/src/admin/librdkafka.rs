@@ -418,7 +418,7 @@ mod tests {
     fn login(file: &str, options: &[(&str, &str)]) -> std::result::Result<String, String> {
         let path = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&path, file).unwrap();
-        let properties = ClientProperties::load_with(Some(path.path()), options).unwrap();
+        let properties = ClientProperties::load(Some(path.path()), options).unwrap();
         let mut translated = Translated::new(&properties, "");
         translated.add_login().map_err(|error| error.message)?;
         Ok(translated.settings[JAAS]
@@ -458,7 +458,7 @@ mod tests {
         let is_verified = |file: &str, options: &[(&str, &str)]| {
             let path = tempfile::NamedTempFile::new().unwrap();
             std::fs::write(&path, file).unwrap();
-            let properties = ClientProperties::load_with(Some(path.path()), options).unwrap();
+            let properties = ClientProperties::load(Some(path.path()), options).unwrap();
             let of_registry = Translated::new(&properties.with_verification(), "").add_tls();
             assert_ne!(of_registry, Ok(false));
             Translated::new(&properties, "").add_tls().ok()
@@ -478,7 +478,7 @@ mod tests {
     #[test]
     fn another_server_gets_only_its_own_properties_of_librdkafka() {
         let own = "schema.registry.ssl.ca.location";
-        let properties = ClientProperties::load_with(None, &[(CA[0], "a"), (own, "b")]).unwrap();
+        let properties = ClientProperties::load(None, &[(CA[0], "a"), (own, "b")]).unwrap();
         assert_eq!(
             Vec::from_iter(properties.without_librdkafka_tls().keys()),
             [own]

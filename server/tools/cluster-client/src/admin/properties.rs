@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use highwater_client::{Backoff, ClientConfig};
 use highwater_config::{
-    Property, drop_overridden, is_provider_key, read_properties_file, read_properties_file_with,
-    resolve_references,
+    Property, drop_overridden, is_provider_key, read_properties_file, resolve_references,
 };
 use highwater_host::java::{SystemProperties, process_variable};
 use kafka_protocol::protocol::StrBytes;
@@ -60,19 +59,11 @@ pub struct ClientProperties {
 }
 
 impl ClientProperties {
-    /// Reads a properties file. If `file` is `None`, every property has its default.
-    ///
-    /// # Errors
-    /// When the file cannot be read or parsed, or asks for a protocol that this client does not support.
-    pub fn load(file: Option<&Path>) -> Result<Self, KafkaError> {
-        Self::load_with(file, &[])
-    }
-
-    /// Like [`load`](Self::load), with `overrides` taking precedence over the file.
+    /// Reads a properties file. If `file` is `None`, every property has its default. `overrides` take precedence.
     ///
     /// # Errors
     /// The errors of [`read`](Self::read) and [`of`](Self::of).
-    pub fn load_with(file: Option<&Path>, overrides: &[(&str, &str)]) -> Result<Self, KafkaError> {
+    pub fn load(file: Option<&Path>, overrides: &[(&str, &str)]) -> Result<Self, KafkaError> {
         Self::of(
             file.map(Self::read).transpose()?.unwrap_or_default(),
             overrides,
@@ -84,7 +75,7 @@ impl ClientProperties {
     /// # Errors
     /// When the file cannot be read or parsed.
     pub fn read(file: &Path) -> Result<Vec<Property>, KafkaError> {
-        read_properties_file_with(file, librdkafka::LITERAL)
+        read_properties_file(file, librdkafka::LITERAL)
             .map_err(|error| KafkaError::config(error.to_string()))
     }
 
@@ -314,7 +305,7 @@ pub fn read_properties(file: &Path) -> Result<Vec<(String, String)>, String> {
     // Properties with these suffixes may contain any characters: `key.separator=\ ` means a space.
     const FREE_TEXT: [&str; 4] = [".separator", ".delimiter", ".literal", ".marker"];
     let mut entries = Vec::new();
-    for property in read_properties_file(file).map_err(|error| error.to_string())? {
+    for property in read_properties_file(file, &[]).map_err(|error| error.to_string())? {
         let is_free = FREE_TEXT.iter().any(|end| property.key.ends_with(end));
         if let Some(warning) = property.warning().filter(|_| !is_free) {
             warn(&warning);
@@ -332,7 +323,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("client.properties");
         std::fs::write(&file, text).expect("written");
-        ClientProperties::load(Some(&file)).map_err(|error| error.to_string())
+        ClientProperties::load(Some(&file), &[]).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -385,7 +376,7 @@ mod tests {
 
     #[test]
     fn a_missing_file_is_named() {
-        let error = ClientProperties::load(Some(Path::new("/no/such.properties")));
+        let error = ClientProperties::load(Some(Path::new("/no/such.properties")), &[]);
         assert!(
             error
                 .expect_err("missing")

@@ -96,14 +96,12 @@ impl ClientProperties {
             .get("sasl.jaas.config")
             .is_some_and(|it| !it.is_empty());
         let path = JaasFile::named_by(java).filter(|_| !has_entry);
-        (path
-            .map(|path| JaasFile::read_with(&path, java))
-            .transpose())
-        .and_then(|file| {
-            let section = file.as_ref().and_then(JaasFile::entries_for_client);
-            ClientLogin::new(mechanism, settings, section)
-        })
-        .map_err(|error| translated.unusable(&error.key, &error.reason))
+        (path.map(|path| JaasFile::read(&path, java)).transpose())
+            .and_then(|file| {
+                let section = file.as_ref().and_then(JaasFile::entries_for_client);
+                ClientLogin::new(mechanism, settings, section)
+            })
+            .map_err(|error| translated.unusable(&error.key, &error.reason))
     }
 
     /// Whether a TLS or SASL property applies to the configured `security.protocol`; `None` for any other property.
@@ -132,7 +130,7 @@ mod tests {
     fn security(entries: &[(&str, &str)], kafka_opts: &str) -> Result<ClientSecurity, String> {
         let java =
             SystemProperties::of_tool(|name| (name == "KAFKA_OPTS").then(|| kafka_opts.to_owned()));
-        (ClientProperties::load_with(None, entries))
+        (ClientProperties::load(None, entries))
             .and_then(|properties| properties.security(&java))
             .map_err(|error| error.message)
     }

@@ -68,7 +68,6 @@ impl Unused {
 
 /// A short command.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct ShortForm {
     /// The command's name, of one or two words.
     pub name: &'static str,

@@ -13,6 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 pub(super) use chaos::chaos;
 use highwater_config::{BrokerConfig, QuorumVoter, StaticConfig};
+use highwater_host::net::Loopback;
 use highwater_host::testing::copy_as_backup;
 use highwater_host::{Entered, task};
 use highwater_metadata::{
@@ -299,7 +300,13 @@ impl Cluster {
         let controller = on_clock_of(self.runtime.handle(), start)?;
         let _guard = self.runtime.enter();
         let listeners = [listener(node.port)];
-        let bound = SocketServer::bind(&listeners, NetworkConfig::default(), Arc::default());
+        let bound = SocketServer::bind(
+            Loopback::AsNamed,
+            highwater_host::process_memory(),
+            &listeners,
+            NetworkConfig::default(),
+            Arc::default(),
+        );
         let mut server = bound.expect("bound");
         server.start(&Arc::new(Gate {
             node: id,

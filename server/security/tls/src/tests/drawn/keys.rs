@@ -66,7 +66,7 @@ fn a_key_is_chosen_by_purpose_validity_and_issuer() {
         ] {
             let both = stores(&cases, version);
             shake(&both, &both).unwrap();
-            assert!(ServerTls::new(&both).unwrap().expires_at_ms() > clock::now_ms());
+            assert!(ServerTls::new(&both).unwrap().first_to_expire().1 > clock::now_ms());
         }
     }
 }

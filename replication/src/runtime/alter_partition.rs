@@ -62,13 +62,10 @@ pub trait AlterPartitionChannel: Send + Sync + fmt::Debug {
 
     /// Asks the controller to record deletions that a replica has missed. Returns for each whether it
     /// was accepted; `None` if the controller does not record deletions.
-    #[doc(hidden)]
     fn record_deletions(
         &self,
-        _deletions: Vec<(Key, Deletion)>,
-    ) -> BoxFuture<'_, Result<Option<Vec<bool>>, AlterPartitionChannelError>> {
-        Box::pin(async { Ok(None) })
-    }
+        deletions: Vec<(Key, Deletion)>,
+    ) -> BoxFuture<'_, Result<Option<Vec<bool>>, AlterPartitionChannelError>>;
 }
 
 type Key = (TopicId, i32);

@@ -2,8 +2,8 @@
 //! throttles, and the queues for the controller and for flushes.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -33,7 +33,7 @@ pub struct ReplicaContext {
     settings: ArcSwap<ReplicaSettings>,
     /// When the broker's session with the controller expires, in ms after `started`.
     session_end_ms: AtomicI64,
-    session_timeout_ms: OnceLock<i64>,
+    session_timeout_ms: AtomicI64,
     may_have_successors: AtomicBool,
     /// For each leader, when the last fetch that it has answered was sent. Updated only without a session.
     fetched_ms: Mutex<BTreeMap<BrokerId, i64>>,
@@ -61,7 +61,7 @@ impl ReplicaContext {
             image: ArcSwap::from_pointee(ClusterImage::empty("")),
             settings: ArcSwap::default(),
             session_end_ms: AtomicI64::new(i64::MAX),
-            session_timeout_ms: OnceLock::new(),
+            session_timeout_ms: AtomicI64::new(0),
             may_have_successors: AtomicBool::new(false),
             fetched_ms: Mutex::default(),
             broker_epoch: watch::Sender::new(None),
@@ -108,31 +108,24 @@ impl ReplicaContext {
     /// Sets the time until which the controller has confirmed this broker's session. After it, the
     /// controller may have fenced the broker and elected other leaders.
     ///
-    /// A leader with followers then refuses what it would answer without them: appends without
-    /// `acks=all`, and look-ups of the latest offset. Nothing is refused before the first call.
-    pub fn set_session_end(&self, end: Instant) {
+    /// A leader with followers then [goes by them](crate::state::confirmation), and counts one as lost after
+    /// `timeout_ms` of silence. Nothing is refused before the first call.
+    pub fn set_session(&self, end: Instant, timeout_ms: i64) {
+        self.session_timeout_ms.store(timeout_ms, Ordering::Relaxed);
         let end_ms = end.saturating_duration_since(self.started).as_millis();
         let end_ms = i64::try_from(end_ms).unwrap_or(i64::MAX);
         self.session_end_ms.store(end_ms, Ordering::Release);
     }
 
-    /// The time given to [`set_session_end`](Self::set_session_end), if any.
+    /// The end given to [`set_session`](Self::set_session), if any.
     #[doc(hidden)]
     pub fn session_end(&self) -> Option<Instant> {
         let end_ms = self.session_end_ms.load(Ordering::Acquire);
         (end_ms < i64::MAX).then(|| self.started + Duration::from_millis(end_ms.unsigned_abs()))
     }
 
-    /// Has leaders without a session [go by their followers](crate::state::confirmation), whose fetches must then come
-    /// with the times of the responses. Only the first call counts.
-    #[doc(hidden)]
-    pub fn enable_confirmations(&self, session_timeout_ms: i64) {
-        self.session_timeout_ms.get_or_init(|| session_timeout_ms);
-    }
-
-    /// `None` unless confirmations are [enabled](Self::enable_confirmations).
-    pub(super) fn session_timeout_ms(&self) -> Option<i64> {
-        self.session_timeout_ms.get().copied()
+    pub(super) fn session_timeout_ms(&self) -> i64 {
+        self.session_timeout_ms.load(Ordering::Relaxed)
     }
 
     /// Set while some leaders are cut off, and another broker may be running in their place.
@@ -141,7 +134,7 @@ impl ReplicaContext {
         &self.may_have_successors
     }
 
-    /// Whether the time given to [`set_session_end`](Self::set_session_end) has passed. It reads
+    /// Whether the end given to [`set_session`](Self::set_session) has passed. It reads
     /// the clock rather than a flag, so that a process that was paused finds out before it serves
     /// anything.
     pub fn is_session_expired(&self) -> bool {

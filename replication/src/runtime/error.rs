@@ -48,6 +48,9 @@ pub enum PartitionError {
     /// `acks=all`: written, but to too few in-sync replicas.
     #[error("the records were appended, but replicated to too few in-sync replicas")]
     NotEnoughReplicasAfterAppend,
+    /// A [conditional](crate::state::conditional) batch does not fit the log end, or it is another writer's turn.
+    #[error("the condition of the append does not hold")]
+    ConditionNotMet,
     /// The offset lies outside of the log.
     #[error("offset {offset} is out of range [{log_start_offset}, {end_offset}]")]
     OffsetOutOfRange {

@@ -1,13 +1,15 @@
 //! What a broker knows about the disks of its followers, for the rules in `state::room`.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 
 use arc_swap::ArcSwap;
 use highwater_storage::BrokerId;
 
 use crate::cluster::full_disks::Shortages;
 use crate::cluster::image::PartitionImage;
+use crate::state::room::Backlog;
 
 /// The followers' reports, and what they have yet to copy.
 #[derive(Debug, Default)]
@@ -21,7 +23,38 @@ pub struct FollowerDisks {
     pub(super) stalled_backlogs: AtomicUsize,
 }
 
+/// What one partition's backlog adds to the broker's sums. It is written only under the partition's role lock.
+#[derive(Debug, Default)]
+pub(super) struct BacklogShare {
+    bytes: AtomicU64,
+    is_stalled: AtomicBool,
+}
+
+impl BacklogShare {
+    pub(super) fn is_any(&self) -> bool {
+        self.bytes.load(Relaxed) > 0
+    }
+}
+
 impl FollowerDisks {
+    /// Replaces a partition's `share` of the sums by its present `backlog`.
+    pub(super) fn publish(&self, share: &BacklogShare, backlog: &Backlog) {
+        let (bytes, before) = (backlog.bytes(), share.bytes.load(Relaxed));
+        if bytes != before {
+            share.bytes.store(bytes, Relaxed);
+            (self.backlog_bytes).fetch_add(bytes.wrapping_sub(before), Relaxed);
+        }
+        let is_stalled = backlog.is_stalled();
+        if is_stalled != share.is_stalled.load(Relaxed) {
+            share.is_stalled.store(is_stalled, Relaxed);
+            if is_stalled {
+                self.stalled_backlogs.fetch_add(1, Relaxed);
+            } else {
+                self.stalled_backlogs.fetch_sub(1, Relaxed);
+            }
+        }
+    }
+
     /// Takes what a fetch of `follower` says about its disks. `is_trusted` is asked only if that is news.
     pub fn report(
         &self,

@@ -2,7 +2,6 @@
 //!
 //! The server implements it over its network client; nothing here knows sockets or the wire.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -93,6 +92,8 @@ pub struct FetchedRecords {
     /// Whole batches, maybe followed by one that is cut off. A slice of what was received, so that
     /// it is written without a copy.
     pub records: Bytes,
+    /// What the leader says about removed tombstones and markers, if anything.
+    pub removals: Option<LeaderRemovals>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,10 +104,6 @@ pub struct FetchResponse {
     /// one: all.
     pub partitions: Vec<FetchedPartition>,
 }
-
-/// What a Fetch response says about removed tombstones and markers, by topic id and partition.
-#[doc(hidden)]
-pub type FetchedRemovals = BTreeMap<(TopicId, i32), LeaderRemovals>;
 
 /// Which end of a leader's log a follower asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -129,16 +126,6 @@ pub trait LeaderEndpoint: Send + Sync + fmt::Debug {
         &self,
         request: FetchRequest,
     ) -> BoxFuture<'_, Result<FetchResponse, LeaderEndpointError>>;
-
-    /// As [`fetch`](Self::fetch), with what the leader says about its compacted logs. By default it says nothing.
-    #[doc(hidden)]
-    fn fetch_with_removals(
-        &self,
-        request: FetchRequest,
-    ) -> BoxFuture<'_, Result<(FetchResponse, FetchedRemovals), LeaderEndpointError>> {
-        let response = self.fetch(request);
-        Box::pin(async { Ok((response.await?, FetchedRemovals::new())) })
-    }
 
     /// Asks for the start or the end of the leader's log (ListOffsets, as a replica).
     ///
@@ -164,12 +151,8 @@ pub trait LeaderEndpoint: Send + Sync + fmt::Debug {
     ) -> BoxFuture<'_, Result<Result<Option<EpochEnd>, LeaderError>, LeaderEndpointError>>;
 
     /// Asks the leader to answer the parked fetch now, because a partition waits to join the next
-    /// one. The future is dropped when that answer comes. The leader need not comply, and the
-    /// default implementation does nothing.
-    #[doc(hidden)]
-    fn hurry(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async {})
-    }
+    /// one. The future is dropped when that answer comes. The leader need not comply.
+    fn hurry(&self) -> BoxFuture<'_, ()>;
 
     /// Closes the connection; the next request opens a new one.
     fn disconnect(&self);

@@ -27,7 +27,7 @@
 //! Broker 1 leads and broker 2 follows. Both logs end at 100, and broker 2's fetch is parked on the
 //! partition's log end watch.
 //!
-//! 1. [`Partition::append_as_leader`](partition::Partition::append_as_leader) writes offsets 100 to
+//! 1. [`Partition::append_validated`](partition::Partition::append_validated) writes offsets 100 to
 //!    109 and wakes the parked fetch. It returns a [`CommitWait`](commit_wait::CommitWait) for
 //!    offset 110.
 //! 2. Broker 2's fetcher appends the records, and fetches at 110.

@@ -10,6 +10,7 @@ use super::low_watermark_wait::LowWatermarkWait;
 use super::partition::role::Partition;
 use super::partition::view::{PartitionView, RoleView};
 use crate::state::fetch_position::{PositionVerdict, judge_position};
+use crate::state::removals::LeaderRemovals;
 
 /// Up to where a reader may see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,6 +62,8 @@ pub struct PartitionRead {
     /// There are records, but not in the page cache. The caller reads again on a thread that may
     /// wait for the disk.
     pub is_cold: bool,
+    /// What a follower has to be told with the records, unless the log is not compacted and lacks nothing.
+    pub removals: Option<LeaderRemovals>,
 }
 
 impl PartitionRead {
@@ -149,6 +152,7 @@ impl Partition {
             diverging_epoch: None,
             preferred_read_replica: None,
             is_cold: false,
+            removals: None,
         }
     }
 
@@ -238,23 +242,6 @@ impl Partition {
         } else {
             log.read_if_resident(fetch_offset, max_bytes, upper_bound, at_least_one_batch)?
         })
-    }
-
-    /// Whether `read` stopped at the end of a segment while the next segment has more for this
-    /// reader. One read never crosses segments, so parking the fetch for more bytes would be in
-    /// vain.
-    #[must_use]
-    pub fn more_in_next_segment(&self, read: &PartitionRead, isolation: ReadIsolation) -> bool {
-        let Some(records) = &read.records else {
-            return false;
-        };
-        let next_offset = end_offset(records);
-        let upper_bound = self.upper_bound(isolation);
-        if next_offset >= upper_bound {
-            return false;
-        }
-        let next = self.log().read_now(next_offset, 0, upper_bound, true);
-        next.is_ok_and(|next| next.segment_base_offset != records.segment_base_offset)
     }
 
     /// The bytes of the batches from `first_offset` up to `end_offset`, for a fetch that waits for

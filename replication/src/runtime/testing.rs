@@ -7,14 +7,16 @@ use bytes::Bytes;
 use highwater_host::clock;
 use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_storage::{
-    AppendOrigin, BrokerId, LeaderEpoch, LogConfig, LogManager, LogManagerSettings, PartitionEpoch,
-    TopicId, TopicPartition,
+    BrokerId, LeaderEpoch, LogConfig, LogManager, LogManagerSettings, PartitionEpoch, TopicId,
+    TopicPartition,
 };
 use uuid::Uuid;
 
 use super::context::ReplicaContext;
 use super::leader_endpoint::{FetchPartition, FetchRequest};
-use super::partition::{Appended, FetcherChange, FollowerRead, Leadership, Partition};
+use super::partition::{
+    AppendOptions, Appended, FetcherChange, FollowerRead, Leadership, Partition,
+};
 use super::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
 use crate::cluster::ClusterImage;
 use crate::cluster::records::RegisterBrokerRecord;
@@ -100,6 +102,7 @@ pub(super) fn leadership(
         partition_epoch: PartitionEpoch(partition_epoch),
         replicas: vec![B1, B2, B3],
         isr: isr.to_vec(),
+        uncounted: Vec::new(),
     }
 }
 
@@ -164,7 +167,7 @@ impl Fixture {
     pub(super) fn append(&self, records: usize, acks: Acks) -> Result<Appended, PartitionError> {
         let batch = batch(0, -1, records);
         self.partition
-            .append_as_leader(&batch, acks, AppendOrigin::Client, NOW_MS)
+            .append_as_leader(&batch, AppendOptions::new(acks), NOW_MS)
     }
 
     pub(super) fn high_watermark(&self) -> i64 {
@@ -215,8 +218,10 @@ pub(super) fn follower_read(
             broker_epoch: highwater_storage::BrokerEpoch(broker_epoch(replica)),
             fetch_offset,
             log_start_offset: 0,
+            can_append: true,
         },
         is_first_look,
+        answered_ms: None,
     }
 }
 

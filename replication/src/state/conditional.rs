@@ -22,7 +22,7 @@ pub struct Condition {
 }
 
 /// The writers that wait for a turn, in order, each with the time at which it loses its place.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Turns(Vec<(BrokerId, i64)>);
 
 impl Turns {

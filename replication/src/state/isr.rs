@@ -96,11 +96,6 @@ impl IsrState {
         self.committed.len() + usize::from(self.candidate().is_some())
     }
 
-    /// The committed ISR, and the replica that is proposed to join it.
-    pub fn maximal(&self) -> impl Iterator<Item = BrokerId> {
-        self.committed.iter().copied().chain(self.candidate())
-    }
-
     /// The replica that the pending proposal adds, if any.
     #[must_use]
     pub fn candidate(&self) -> Option<BrokerId> {
@@ -177,7 +172,7 @@ mod tests {
         assert!(!isr.is_maximal_member(BrokerId(3)));
         isr.expand(BrokerId(3), proposal());
         assert_eq!(isr.committed(), brokers(&[1, 2]));
-        assert_eq!(isr.maximal().collect::<Vec<_>>(), brokers(&[1, 2, 3]));
+        assert_eq!(isr.candidate(), Some(BrokerId(3)));
         assert_eq!(isr.maximal_len(), 3);
         assert!(isr.is_maximal_member(BrokerId(3)));
         isr.roll_back();
@@ -188,7 +183,7 @@ mod tests {
     fn while_a_shrink_is_pending_those_who_leave_are_still_members() {
         let mut isr = IsrState::committed_as(brokers(&[1, 2, 3]));
         isr.shrink(brokers(&[2, 3]), proposal());
-        assert_eq!(isr.maximal().collect::<Vec<_>>(), brokers(&[1, 2, 3]));
+        assert_eq!(isr.committed(), brokers(&[1, 2, 3]));
         assert_eq!(isr.maximal_len(), 3);
         assert!(isr.is_maximal_member(BrokerId(3)));
         assert_eq!(isr.leaving(), brokers(&[2, 3]));

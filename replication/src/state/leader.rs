@@ -31,19 +31,24 @@
 //! | lag check, with broker 3 behind for over `replica.lag.time.max.ms` | the ISR {2, 1} is proposed |
 //! | the metadata shows that ISR | the high watermark moves to 120 |
 
+mod fetches;
 mod isr_changes;
 mod types;
 
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch};
-pub use types::{FollowerFetchRefusal, LeaderConfig, LeaderEffects, ProposalOutcome};
+pub use types::{FetchRead, FollowerFetchRefusal, LeaderConfig, LeaderEffects, ProposalOutcome};
 
 use super::commit::{self, Acks, CommitStatus};
+use super::conditional::Turns;
 use super::high_watermark::{HighWatermarkInput, next_high_watermark};
 use super::isr::IsrState;
 use super::leadership::{Leadership, LogOffsets, Moment};
-use super::replica_progress::{FollowerFetch, ReplicaProgress};
+use super::removals::{Outsider, RemovalWait, WaitInput};
+use super::replica_progress::ReplicaProgress;
+use super::room::Backlog;
 
 /// What the leader of one partition knows: its epochs, the ISR, and the progress of each follower.
+/// All of it ends with the leadership.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaderState {
     local_broker: BrokerId,
@@ -60,6 +65,9 @@ pub struct LeaderState {
     join_log_starts: Vec<((BrokerId, Option<BrokerEpoch>), i64)>,
     config: LeaderConfig,
     last_proposal: u64,
+    pub(crate) backlog: Backlog,
+    pub(crate) turns: Turns,
+    removal_wait: RemovalWait,
 }
 
 impl LeaderState {
@@ -84,6 +92,9 @@ impl LeaderState {
             join_log_starts: Vec::new(),
             config,
             last_proposal: 0,
+            backlog: Backlog::default(),
+            turns: Turns::default(),
+            removal_wait: RemovalWait::default(),
         };
         state.assign(leadership);
         state.begin_epoch(false, log, moment);
@@ -100,70 +111,55 @@ impl LeaderState {
     /// or a later one. Metadata that is older or already known changes nothing, and a pending
     /// proposal stays pending, since its outcome is still unknown.
     ///
-    /// If a leader epoch was skipped, the followers' progress is forgotten as on a new leader:
-    /// another broker may have led, and the followers may have truncated what they acknowledged to
-    /// this one.
+    /// If a leader epoch was skipped, a new leadership begins: another broker may have led, and the
+    /// followers may have truncated what they acknowledged to this one.
     pub fn on_leadership(
         &mut self,
         leadership: &Leadership,
         log: LogOffsets,
         moment: &Moment<'_>,
     ) -> LeaderEffects {
-        let is_new_epoch = leadership.leader_epoch > self.leader_epoch;
-        if leadership.partition_epoch < self.partition_epoch
-            || (leadership.partition_epoch == self.partition_epoch && !is_new_epoch)
-        {
+        if leadership.partition_epoch < self.partition_epoch {
             return LeaderEffects::default();
         }
-        self.partition_epoch = leadership.partition_epoch;
-        for (broker, progress) in &mut self.followers {
-            if self.isr.is_maximal_member(*broker) && !leadership.isr.contains(broker) {
-                progress.forget_times();
-            }
+        let is_new_epoch = leadership.leader_epoch > self.leader_epoch;
+        if is_new_epoch && !leadership.continues(self.local_broker, self.leader_epoch) {
+            let config = self.config.clone();
+            let (state, effects) =
+                Self::on_become_leader(self.local_broker, leadership, config, log, moment);
+            *self = state;
+            return effects;
         }
-        // A pending proposal is dropped. It names an older partition epoch, so it is either part of
-        // this ISR or can never be applied.
-        self.isr = IsrState::committed_as(leadership.isr.clone());
-        self.assign(leadership);
-        let mut epoch_start = None;
-        if is_new_epoch {
-            let was_leader = leadership.continues(self.local_broker, self.leader_epoch);
-            if !was_leader {
-                self.led_since = leadership.leader_epoch;
+        if leadership.partition_epoch == self.partition_epoch && !is_new_epoch {
+            // An AlterPartition reply may have brought this partition epoch, but only with its ISR.
+            let before = self.effective_min_isr();
+            self.uncounted.clone_from(&leadership.uncounted);
+            if self.effective_min_isr() == before {
+                return LeaderEffects::default();
             }
+        } else {
+            self.partition_epoch = leadership.partition_epoch;
+            for (broker, progress) in &mut self.followers {
+                if self.isr.is_maximal_member(*broker) && !leadership.isr.contains(broker) {
+                    progress.forget_times();
+                }
+            }
+            // A pending proposal is dropped. It names an older partition epoch, so it is either part
+            // of this ISR or can never be applied.
+            self.isr = IsrState::committed_as(leadership.isr.clone());
+            self.assign(leadership);
+        }
+        if is_new_epoch {
             self.leader_epoch = leadership.leader_epoch;
             self.epoch_start_offset = log.log_end_offset;
-            self.begin_epoch(was_leader, log, moment);
-            epoch_start = Some((self.leader_epoch, self.epoch_start_offset));
+            self.begin_epoch(true, log, moment);
         }
         LeaderEffects {
-            epoch_start,
+            epoch_start: is_new_epoch.then_some((self.leader_epoch, self.epoch_start_offset)),
             high_watermark: self.next_high_watermark(log, moment),
             proposal: None,
             isr_changed: true,
         }
-    }
-
-    /// Notes the replicas that do not raise the minimum, by the metadata of `partition_epoch`. They
-    /// hold only together with the ISR of that epoch, so newer metadata resets them. Returns
-    /// effects if the minimum has changed.
-    pub(super) fn on_uncounted_replicas(
-        &mut self,
-        partition_epoch: PartitionEpoch,
-        uncounted: &[BrokerId],
-        log: LogOffsets,
-        moment: &Moment<'_>,
-    ) -> Option<LeaderEffects> {
-        if partition_epoch != self.partition_epoch {
-            return None;
-        }
-        let before = self.effective_min_isr();
-        self.uncounted = uncounted.to_vec();
-        (self.effective_min_isr() != before).then(|| LeaderEffects {
-            high_watermark: self.next_high_watermark(log, moment),
-            isr_changed: true,
-            ..LeaderEffects::default()
-        })
     }
 
     /// The next high watermark after an append, if it advances, as it does when the leader waits
@@ -173,100 +169,39 @@ impl LeaderState {
         self.next_high_watermark(log, moment)
     }
 
-    /// Records a follower's fetch as an acknowledgement of everything below its fetch offset. That
-    /// may advance the high watermark, or propose the follower for the ISR.
-    ///
-    /// `checked_in` is the leader epoch in which the fetch passed the check for divergence.
-    /// `read_log_end_offset` is the leader's log end offset, sampled before the read for this
-    /// fetch.
-    ///
-    /// # Errors
-    /// When the leader epoch has changed since that check, when the fetcher is not a replica, or
-    /// when its broker epoch is stale. Nothing has changed then.
-    pub fn on_follower_fetch(
-        &mut self,
-        fetch: &FollowerFetch,
-        checked_in: LeaderEpoch,
-        read_log_end_offset: i64,
-        log: LogOffsets,
-        moment: &Moment<'_>,
-    ) -> Result<LeaderEffects, FollowerFetchRefusal> {
-        self.on_fetch(fetch, true, checked_in, read_log_end_offset, log, moment)
-    }
-
-    /// Like [`on_follower_fetch`](Self::on_follower_fetch), but proposes the follower for the ISR
-    /// only if it `may_join`. One that [is blocked](Self::on_blocked_follower) would have to leave
-    /// again at once.
-    pub(crate) fn on_fetch(
-        &mut self,
-        fetch: &FollowerFetch,
-        may_join: bool,
-        checked_in: LeaderEpoch,
-        read_log_end_offset: i64,
-        log: LogOffsets,
-        moment: &Moment<'_>,
-    ) -> Result<LeaderEffects, FollowerFetchRefusal> {
-        if checked_in != self.leader_epoch {
-            return Err(FollowerFetchRefusal::AnotherLeaderEpoch {
-                checked: checked_in,
-                current: self.leader_epoch,
-            });
-        }
-        let registration = moment.brokers.standing(fetch.replica);
-        let is_member = self.isr.is_maximal_member(fetch.replica);
-        let known = self
-            .follower_mut(fetch.replica)
-            .ok_or(FollowerFetchRefusal::NotAReplica(fetch.replica))?;
-        // Outside the ISR, neither an earlier run of the broker counts as caught up, nor one that is fenced or stopping.
-        let forget_if_ineligible = |progress: &mut ReplicaProgress| {
-            if !is_member && !progress.is_isr_eligible(registration) {
-                progress.forget_times();
-            }
-        };
-        let mut progress = *known;
-        forget_if_ineligible(&mut progress);
-        let moved = progress.on_fetch(fetch, read_log_end_offset, moment.now_ms, registration)?;
-        forget_if_ineligible(&mut progress);
-        *known = progress;
-        let proposal = may_join
-            .then(|| self.maybe_expand_isr(fetch.replica, log, moment))
-            .flatten();
-        let isr_changed = proposal.is_some();
-        let high_watermark = if moved || isr_changed {
-            self.next_high_watermark(log, moment)
+    /// Brings the backlog up to date after `appended` more bytes, a move of the high watermark, or a change of the ISR.
+    pub fn update_backlog(&mut self, appended: usize, log: LogOffsets) {
+        let members = self.isr.committed().len();
+        // Below the minimum, the high watermark stands still whatever the followers copy.
+        let commits = members >= self.effective_min_isr();
+        let followers = if commits {
+            members.saturating_sub(1)
         } else {
-            None
+            0
         };
-        Ok(LeaderEffects {
-            high_watermark,
-            proposal,
-            isr_changed,
-            ..LeaderEffects::default()
-        })
+        self.backlog.update(appended, log, followers);
     }
 
-    /// Counts an ISR member as caught up at `fetched_ms`, when it sent an incremental fetch that
-    /// left this partition out because it had all records. Without this, a follower of an idle
-    /// partition would look as if it had stopped fetching.
-    pub(crate) fn on_idle_fetch(&mut self, follower: BrokerId, fetched_ms: i64) {
-        if self.isr.committed().contains(&follower)
-            && let Some(progress) = self.follower_mut(follower)
-        {
-            progress.last_fetch_ms = progress.last_fetch_ms.max(Some(fetched_ms));
-            progress.last_caught_up_ms = progress.last_caught_up_ms.max(Some(fetched_ms));
-        }
+    /// The offset from which compaction is to remove no tombstone or marker, since a follower outside the ISR needs it.
+    pub(crate) fn removal_limit(&mut self, input: WaitInput) -> i64 {
+        let outsiders = (self.followers.iter())
+            .filter(|(broker, _)| !self.isr.committed().contains(broker))
+            .map(|(broker, progress)| Outsider {
+                broker: *broker,
+                end_offset: progress.log_end_offset,
+            });
+        self.removal_wait.limit(outsiders, input)
     }
 
     /// Forgets how far a follower outside the ISR has come, as a new leader epoch does, so that the high watermark no
     /// longer waits for it to rejoin. Returns false, and forgets nothing, while it is a member or proposed as one.
     pub(crate) fn forget_follower(&mut self, follower: BrokerId) -> bool {
         let is_out = !self.isr.is_maximal_member(follower);
-        for (_, progress) in self
-            .followers
-            .iter_mut()
-            .filter(|(id, _)| is_out && *id == follower)
-        {
-            *progress = ReplicaProgress::UNKNOWN;
+        if is_out && let Some(progress) = self.follower_mut(follower) {
+            *progress = ReplicaProgress {
+                last_blocked_ms: progress.last_blocked_ms,
+                ..ReplicaProgress::UNKNOWN
+            };
         }
         is_out
     }
@@ -408,7 +343,7 @@ impl LeaderState {
     /// Updates the list of followers to the assigned replicas. Followers that stay keep their
     /// progress.
     fn assign(&mut self, leadership: &Leadership) {
-        self.uncounted.clear();
+        self.uncounted.clone_from(&leadership.uncounted);
         self.join_log_starts.clear();
         let followers = leadership.replicas.iter().copied();
         self.followers = followers

@@ -14,6 +14,8 @@ pub struct Leadership {
     pub replicas: Vec<BrokerId>,
     /// The committed in-sync replicas.
     pub isr: Vec<BrokerId>,
+    /// The replicas that do not raise the effective minimum ISR, because they are being added.
+    pub uncounted: Vec<BrokerId>,
 }
 
 impl Leadership {

@@ -10,6 +10,7 @@
 //! | What does a leader do with a fetch? | [`leader`], [`fetch_position`], [`replica_progress`] |
 //! | When is a record committed? | [`high_watermark`], [`commit`] |
 //! | How does the ISR change? | [`isr`], [`alter_partition`] |
+//! | What does a full disk change? | `room`, [`leader`] |
 //! | What does a follower do with an answer? | [`follower`], [`truncation`] |
 
 pub mod alter_partition;

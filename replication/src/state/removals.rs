@@ -198,7 +198,7 @@ pub(crate) struct WaitInput {
     pub(crate) removed_below: i64,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Progress {
     broker: BrokerId,
     end_offset: i64,
@@ -208,7 +208,7 @@ struct Progress {
 }
 
 /// When a leader's followers outside the ISR last made progress. Removals wait for those that do.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct RemovalWait(Vec<Progress>);
 
 impl RemovalWait {

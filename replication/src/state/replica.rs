@@ -8,14 +8,10 @@ use super::leadership::{Leadership, LogOffsets, Moment};
 
 /// Whether a replica leads, follows, or does neither.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "a box would change a released variant"
-)]
 pub enum ReplicaRole {
     /// No metadata has arrived yet, or the replica was removed from this broker.
     None,
-    Leader(LeaderState),
+    Leader(Box<LeaderState>),
     /// The replica follows, or waits for a leader to be elected.
     Follower,
 }
@@ -97,7 +93,7 @@ impl ReplicaState {
                     log,
                     moment,
                 );
-                *role = ReplicaRole::Leader(state);
+                *role = ReplicaRole::Leader(Box::new(state));
                 RoleChange::Leader {
                     effects,
                     is_new_epoch: true,
@@ -115,33 +111,6 @@ impl ReplicaState {
         self.leader_epoch = leadership.leader_epoch;
         self.partition_epoch = leadership.partition_epoch;
         change
-    }
-
-    /// Like [`on_leadership`](Self::on_leadership), with the replicas that by the same metadata do
-    /// not raise the minimum ISR.
-    #[doc(hidden)]
-    pub fn on_metadata(
-        &mut self,
-        leadership: &Leadership,
-        uncounted: &[BrokerId],
-        log: LogOffsets,
-        moment: &Moment<'_>,
-    ) -> RoleChange {
-        let mut change = self.on_leadership(leadership, log, moment);
-        let Some(recounted) = self.as_leader_mut().and_then(|leader| {
-            leader.on_uncounted_replicas(leadership.partition_epoch, uncounted, log, moment)
-        }) else {
-            return change;
-        };
-        if let RoleChange::Leader { effects, .. } = &mut change {
-            effects.high_watermark = recounted.high_watermark;
-            return change;
-        }
-        // An AlterPartition reply has brought this partition epoch before, but only with its ISR.
-        RoleChange::Leader {
-            effects: recounted,
-            is_new_epoch: false,
-        }
     }
 
     /// Gives up the role, because the topic was deleted, the replica was reassigned, or its log has
@@ -222,6 +191,7 @@ impl ReplicaState {
 #[cfg(test)]
 mod tests {
     use super::super::alter_partition::AlteredPartition;
+    use super::super::leader::FetchRead;
     use super::super::leadership::BrokerStanding;
     use super::super::replica_progress::{FollowerFetch, UNSPECIFIED_BROKER_EPOCH};
     use super::*;
@@ -248,6 +218,7 @@ mod tests {
             partition_epoch: PartitionEpoch(partition_epoch),
             replicas: vec![BrokerId(1), BrokerId(2)],
             isr: vec![BrokerId(1), BrokerId(2)],
+            uncounted: Vec::new(),
         }
     }
 
@@ -311,9 +282,10 @@ mod tests {
         let mut commits_up_to = |partition_epoch, isr: &[BrokerId], uncounted: &[BrokerId]| {
             let metadata = Leadership {
                 isr: isr.to_vec(),
+                uncounted: uncounted.to_vec(),
                 ..leadership(Some(1), 4, partition_epoch)
             };
-            match state.on_metadata(&metadata, uncounted, LOG, &moment()) {
+            match state.on_leadership(&metadata, LOG, &moment()) {
                 RoleChange::Leader { effects, .. } => effects.high_watermark,
                 RoleChange::Unchanged | RoleChange::Follower { .. } => None,
             }
@@ -361,6 +333,7 @@ mod tests {
             broker_epoch: UNSPECIFIED_BROKER_EPOCH,
             fetch_offset: LOG.log_end_offset,
             log_start_offset: 0,
+            can_append: true,
         };
         let moment = Moment {
             brokers: &|_: BrokerId| {
@@ -371,7 +344,8 @@ mod tests {
             },
             ..moment()
         };
-        let _ = leader.on_follower_fetch(&fetch, LeaderEpoch(4), LOG.log_end_offset, LOG, &moment);
+        let read = FetchRead::first(LeaderEpoch(4), LOG.log_end_offset);
+        let _ = leader.on_fetch(&fetch, read, LOG, &moment);
         let proposal = leader.isr().pending().expect("broker 2 caught up").clone();
         let altered = AlteredPartition {
             leader: Some(BrokerId(1)),

@@ -27,6 +27,8 @@ pub struct FollowerFetch {
     /// The offset asked for, which acknowledges everything before it.
     pub fetch_offset: i64,
     pub log_start_offset: i64,
+    /// False if the follower [says](super::follower::ROOM_TAG) that its last append has failed.
+    pub can_append: bool,
 }
 
 /// A fetch that its broker sent before it restarted. It acknowledges nothing, since the broker may
@@ -52,6 +54,8 @@ pub struct ReplicaProgress {
     pub last_fetch_leader_log_end_offset: i64,
     /// The last time by which it had everything that the leader had.
     pub last_caught_up_ms: Option<i64>,
+    /// When it last lacked records and could not append them.
+    pub last_blocked_ms: Option<i64>,
     /// The broker epoch in its last fetch.
     pub broker_epoch: Option<BrokerEpoch>,
 }
@@ -64,6 +68,7 @@ impl ReplicaProgress {
         last_fetch_ms: None,
         last_fetch_leader_log_end_offset: -1,
         last_caught_up_ms: None,
+        last_blocked_ms: None,
         broker_epoch: None,
     };
 
@@ -178,6 +183,7 @@ mod tests {
             broker_epoch: RUN,
             fetch_offset,
             log_start_offset: 0,
+            can_append: true,
         }
     }
 
@@ -314,6 +320,7 @@ mod tests {
                 last_fetch_ms: Some(200),
                 last_fetch_leader_log_end_offset: 7,
                 last_caught_up_ms: Some(200),
+                last_blocked_ms: None,
                 broker_epoch: Some(RUN),
             }
         );

@@ -46,7 +46,7 @@ pub(crate) fn can_do_without_follower(size: usize, min_isr: usize) -> bool {
 }
 
 /// An estimate of the bytes that the in-sync followers of one partition have yet to copy.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Backlog {
     /// Of the records between the two offsets.
     bytes: u64,

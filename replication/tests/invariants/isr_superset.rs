@@ -34,9 +34,10 @@ impl Invariant for IsrSuperset {
         for id in electable {
             if !isr.is_maximal_member(*id) {
                 return Err(format!(
-                    "broker {} leads with the maximal ISR {:?}, but {id} may be elected",
+                    "broker {} leads with the ISR {:?} and the candidate {:?}, but {id} may be elected",
                     broker.id,
-                    isr.maximal().collect::<Vec<_>>()
+                    isr.committed(),
+                    isr.candidate()
                 ));
             }
         }

@@ -23,6 +23,7 @@ pub(crate) struct Broker {
     pub(crate) log: ReplicaLog,
     /// Whether there is a log at all.
     pub(crate) has_log: bool,
+    pub(crate) disk: Disk,
     /// `.kafka_cleanshutdown`: the epoch of the run that stopped cleanly.
     pub(crate) clean_shutdown: Option<BrokerEpoch>,
     /// min.insync.replicas of the topic, as far as it has heard.
@@ -36,6 +37,15 @@ pub(crate) struct Broker {
     pub(crate) restarts: u32,
     /// How often it registered after an end that was not a clean stop: whether it lost records then, nobody can know.
     pub(crate) unclean_registrations: usize,
+}
+
+/// How much room a broker's disk has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Disk {
+    Roomy,
+    /// It counts as full and takes nothing from producers, but a follower can still append.
+    Short,
+    Full,
 }
 
 /// What a follower asks its leader next.
@@ -88,6 +98,8 @@ pub(crate) struct Run {
     /// Whether an answer is awaited on it.
     pub(crate) awaits_leader: bool,
     pub(crate) question: Question,
+    /// Whether its last append as a follower has failed.
+    pub(crate) is_blocked: bool,
     /// The proposal that is to be sent, or was and has no answer.
     pub(crate) proposal: Option<IsrProposal>,
     /// The connection on which an AlterPartition is on its way.
@@ -122,6 +134,7 @@ impl Run {
             answered_ms: None,
             awaits_leader: false,
             question: Question::Records,
+            is_blocked: false,
             proposal: None,
             alter: None,
             heartbeat: None,

@@ -9,7 +9,7 @@ use highwater_replication::state::truncation::{EpochEnd, FollowerLog, truncation
 use highwater_storage::LeaderEpoch;
 
 use super::around::Around;
-use super::broker::{Broker, Question};
+use super::broker::{Broker, Disk, Question};
 use super::log::Record;
 use super::message::{Body, Channel, LogEnd, Node, Purpose};
 use super::rules::Rule;
@@ -28,6 +28,7 @@ impl Broker {
         let leader = self.run.as_ref().and_then(|run| run.replica.leader());
         let Some(run) = &mut self.run else { return };
         run.follower = Some(follower);
+        run.is_blocked = false;
         run.question = Question::Records;
         if run
             .fetch_connection
@@ -66,7 +67,9 @@ impl Broker {
                     },
                     fetch_offset: position.fetch_offset,
                     log_start_offset,
+                    can_append: !run.is_blocked,
                 },
+                is_disk_full: self.disk != Disk::Roomy,
                 answered_ms: run.fetch_connection.and(run.answered_ms),
             },
             Question::LogEnd(end) => Body::ListOffset { leader_epoch, end },
@@ -220,6 +223,12 @@ impl Broker {
             sent.fetch_offset == first || around.off.is_some(),
             "an accepted answer follows the log"
         );
+        if let Some(run) = self.run.as_mut().filter(|_| !records.is_empty()) {
+            run.is_blocked = self.disk == Disk::Full;
+            if run.is_blocked {
+                return around.notes.add(|| format!("{id}: cannot append"));
+            }
+        }
         for record in records
             .into_iter()
             .take_while(|record| record.epoch <= up_to_epoch)

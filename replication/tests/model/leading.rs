@@ -11,13 +11,13 @@ use highwater_replication::state::fencing::check_leader_epoch;
 use highwater_replication::state::fetch_position::{PositionVerdict, judge_position};
 use highwater_replication::state::follower::{FetchAnswer, FetchPosition, LeaderError};
 use highwater_replication::state::isr::IsrProposal;
-use highwater_replication::state::leader::{LeaderEffects, LeaderState};
+use highwater_replication::state::leader::{FetchRead, LeaderEffects, LeaderState};
 use highwater_replication::state::replica_progress::FollowerFetch;
 use highwater_replication::state::truncation::{EpochEnd, FollowerLog};
 use highwater_storage::LeaderEpoch;
 
 use super::around::Around;
-use super::broker::Broker;
+use super::broker::{Broker, Disk};
 use super::errors::{fence_error, refusal_error};
 use super::message::{Body, Channel, LogEnd, Node, Purpose};
 use super::rules::Rule;
@@ -61,6 +61,7 @@ impl Broker {
             self.log.assign_epoch_start(epoch, offset);
         }
         self.move_high_watermark(effects.high_watermark, around);
+        self.update_backlog(0);
         if let Some(proposal) = effects.proposal {
             around.notes.add(|| {
                 let members = join(proposal.isr.iter().map(|member| member.broker));
@@ -74,6 +75,17 @@ impl Broker {
             }
         }
         self.look_at_parked(around);
+    }
+
+    /// A record counts as one byte.
+    pub(super) fn update_backlog(&mut self, appended: usize) {
+        if let Some(leader) = self
+            .run
+            .as_mut()
+            .and_then(|run| run.replica.as_leader_mut())
+        {
+            leader.update_backlog(appended, self.log.offsets());
+        }
     }
 
     /// Moves the leader's high watermark to where its state says, or further where a rule is off.
@@ -116,8 +128,9 @@ impl Broker {
             Body::Fetch {
                 position,
                 fetch,
+                is_disk_full,
                 answered_ms,
-            } => self.on_fetch(position, fetch, answered_ms, around),
+            } => self.on_fetch(position, fetch, is_disk_full, answered_ms, around),
             Body::ListOffset { leader_epoch, end } => Body::ListedOffset {
                 leader_epoch,
                 end,
@@ -145,13 +158,14 @@ impl Broker {
         &mut self,
         sent: FetchPosition,
         fetch: FollowerFetch,
+        is_disk_full: bool,
         answered_ms: Option<i64>,
         around: &mut Around<'_>,
     ) -> Body {
         let leader_high_watermark = self.log.high_watermark();
         let log_start_offset = self.log.start_offset();
         let mut records = Vec::new();
-        let answer = match self.judge_fetch(sent, fetch, around) {
+        let answer = match self.judge_fetch(sent, fetch, is_disk_full, around) {
             Ok(None) => {
                 records = self.log.read(
                     sent.fetch_offset,
@@ -209,6 +223,7 @@ impl Broker {
         &mut self,
         sent: FetchPosition,
         fetch: FollowerFetch,
+        is_disk_full: bool,
         around: &mut Around<'_>,
     ) -> Result<Option<EpochEnd>, LeaderError> {
         let id = self.id;
@@ -220,15 +235,22 @@ impl Broker {
         {
             return Err(LeaderError::UnknownLeaderEpoch);
         }
-        match judge_position(fetch.fetch_offset, sent.last_fetched_epoch, &self.log) {
-            PositionVerdict::Prefix => {}
-            PositionVerdict::Diverging(end) => return Ok(Some(end)),
+        let diverging = match judge_position(fetch.fetch_offset, sent.last_fetched_epoch, &self.log)
+        {
+            PositionVerdict::Prefix => None,
+            PositionVerdict::Diverging(end) => Some(end),
             PositionVerdict::OutOfRange => return Err(LeaderError::OffsetOutOfRange),
-        }
-        let read_log_end_offset = self.log.end_offset();
+        };
+        let is_short_of_room = is_disk_full && self.disk == Disk::Roomy;
         let learned = ask_leader!(self, around, |state, log, moment| {
-            let checked_in = state.leader_epoch();
-            state.on_follower_fetch(&fetch, checked_in, read_log_end_offset, log, moment)
+            let read = FetchRead {
+                checked_in: state.leader_epoch(),
+                log_end_offset: log.log_end_offset,
+                is_diverging: diverging.is_some(),
+                is_first_look: true,
+                is_short_of_room,
+            };
+            state.on_fetch(&fetch, read, log, moment)
         });
         match learned {
             Some(Ok(effects)) => self.carry_out(effects, around),
@@ -240,7 +262,7 @@ impl Broker {
             }
             None => return Err(LeaderError::NotLeaderOrFollower),
         }
-        Ok(None)
+        Ok(diverging)
     }
 
     /// Whether it leads, and in this leader epoch.

@@ -223,6 +223,7 @@ impl Broker {
             partition_epoch: assigned.partition_epoch,
             replicas: assigned.replicas.clone(),
             isr: assigned.isr.clone(),
+            uncounted: assigned.uncounted_replicas().to_vec(),
         };
         let mut log = self.log.offsets();
         let end_offset = log.log_end_offset;
@@ -251,11 +252,7 @@ impl Broker {
             )
         };
         let before = run.replica.partition_epoch();
-        let uncounted = assigned.uncounted_replicas();
-        match run
-            .replica
-            .on_metadata(&leadership, uncounted, log, &moment)
-        {
+        match run.replica.on_leadership(&leadership, log, &moment) {
             RoleChange::Unchanged => {}
             RoleChange::Leader {
                 mut effects,

@@ -98,6 +98,7 @@ pub(crate) enum Body {
     Fetch {
         position: FetchPosition,
         fetch: FollowerFetch,
+        is_disk_full: bool,
         /// When the previous answer on this connection was sent. A real leader remembers that itself.
         answered_ms: Option<i64>,
     },

@@ -4,7 +4,7 @@ use highwater_replication::state::commit::{self, Acks, CommitStatus};
 use highwater_replication::state::leader::LeaderState;
 
 use super::around::Around;
-use super::broker::{Broker, Parked, acks_name};
+use super::broker::{Broker, Disk, Parked, acks_name};
 use super::history::Answer;
 use super::leading::ask_leader;
 use super::log::Record;
@@ -33,6 +33,10 @@ impl Broker {
         };
         if !leader.admits_append(acks) && !around.is_off(Rule::MinIsrBeforeAppend) {
             answer(Answer::Refused("NOT_ENOUGH_REPLICAS"), around);
+            return true;
+        }
+        if self.disk != Disk::Roomy {
+            answer(Answer::Refused("KAFKA_STORAGE_ERROR"), around);
             return true;
         }
         let epoch = leader.leader_epoch();
@@ -73,6 +77,7 @@ impl Broker {
             state.on_append(log, moment)
         });
         self.move_high_watermark(next.flatten(), around);
+        self.update_backlog(1);
         self.look_at_parked(around);
     }
 

@@ -56,6 +56,10 @@ pub(crate) enum Step {
     Resume(BrokerId),
     /// The disk is empty when the process starts again.
     Wipe(BrokerId),
+    /// No append fits on the disk any more.
+    FillDisk(BrokerId),
+    /// The disk gets a little more room: first for a follower's appends, and then for everything.
+    FreeDisk(BrokerId),
     /// A controller is elected.
     ElectController(usize),
     /// A controller hears that another one was elected.
@@ -158,6 +162,8 @@ impl Step {
             "pause" => Self::Pause(broker()?),
             "resume" => Self::Resume(broker()?),
             "wipe" => Self::Wipe(broker()?),
+            "fill-disk" => Self::FillDisk(broker()?),
+            "free-disk" => Self::FreeDisk(broker()?),
             "elect" => Self::ElectController(controller(0)?),
             "depose" => Self::Depose(controller(0)?),
             "commit" => Self::Commit(controller(0)?),

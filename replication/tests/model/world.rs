@@ -8,7 +8,7 @@ use highwater_replication::cluster::ClusterImage;
 use highwater_storage::{BrokerEpoch, BrokerId};
 
 use super::around::Around;
-use super::broker::{Broker, Run};
+use super::broker::{Broker, Disk, Run};
 use super::controller::Controller;
 use super::history::History;
 use super::log::ReplicaLog;
@@ -108,6 +108,7 @@ impl World {
             id,
             log: ReplicaLog::with(setup.logs.get(&id).cloned().unwrap_or_default()),
             has_log: setup.replicas.contains(&id),
+            disk: Disk::Roomy,
             clean_shutdown: None,
             min_isr: setup.min_isr,
             metadata_position: 0,
@@ -200,6 +201,14 @@ impl World {
                     run.holds_parked = *hold;
                 }
                 broker.look_at_parked(&mut around);
+            }
+            Step::FillDisk(id) => self.at(*id)?.0.disk = Disk::Full,
+            Step::FreeDisk(id) => {
+                let disk = &mut self.at(*id)?.0.disk;
+                *disk = match disk {
+                    Disk::Full => Disk::Short,
+                    Disk::Short | Disk::Roomy => Disk::Roomy,
+                };
             }
             Step::Metadata(id, count) => return self.give_metadata(*id, *count),
             Step::DeleteRecords(id, before) => {

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use highwater_storage::BrokerId;
 
-use crate::model::broker::{Broker, Run};
+use crate::model::broker::{Broker, Disk, Run};
 use crate::model::macros::Line;
 use crate::model::message::Node;
 use crate::model::metadata::partition;
@@ -99,6 +99,9 @@ pub(crate) fn ordinary(world: &World, scope: &Scope, away: &[BrokerId]) -> Vec<E
             if scope.slow.contains(id) {
                 offers.of_metadata(broker, run);
             }
+        }
+        if broker.disk != Disk::Roomy {
+            offers.add(&format!("free-disk {id}"));
         }
         if !scope.gone.contains(id) {
             offers.of_session(broker, away.contains(id));

@@ -165,6 +165,7 @@ fn describe(broker: &Broker, metadata_offset: i64) -> String {
         id,
         log,
         has_log,
+        disk,
         clean_shutdown,
         min_isr,
         metadata_position: _,
@@ -174,7 +175,7 @@ fn describe(broker: &Broker, metadata_offset: i64) -> String {
         unclean_registrations,
     } = broker;
     let machine = (id, log, has_log, clean_shutdown, min_isr, metadata_offset);
-    let life = (is_paused, restarts, unclean_registrations);
+    let life = (disk, is_paused, restarts, unclean_registrations);
     let Some(Run {
         incarnation,
         previous_epoch,
@@ -190,6 +191,7 @@ fn describe(broker: &Broker, metadata_offset: i64) -> String {
         answered_ms,
         awaits_leader,
         question,
+        is_blocked,
         proposal,
         alter,
         heartbeat,
@@ -213,6 +215,13 @@ fn describe(broker: &Broker, metadata_offset: i64) -> String {
     // An idle connection has no messages, and but for its last answer is as good as a new one.
     let answered_ms = fetch_connection.and(*answered_ms);
     let awaited = awaits_leader.then_some(fetch_connection);
-    let following = (follower, validated_epoch, awaited, answered_ms, question);
+    let following = (
+        follower,
+        validated_epoch,
+        awaited,
+        answered_ms,
+        question,
+        is_blocked,
+    );
     format!("{machine:?}{life:?}{registration:?}{service:?}{leading:?}{following:?}")
 }

@@ -15,6 +15,13 @@ struct Controller {
 }
 
 impl AlterPartitionChannel for Controller {
+    fn record_deletions(
+        &self,
+        _: Vec<((TopicId, i32), Deletion)>,
+    ) -> BoxFuture<'_, Result<Option<Vec<bool>>, AlterPartitionChannelError>> {
+        Box::pin(async { Ok(None) })
+    }
+
     fn alter_partitions(
         &self,
         partitions: Vec<AlterPartition>,

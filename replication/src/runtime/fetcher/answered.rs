@@ -59,7 +59,7 @@ pub(super) fn append(
     fetched: &FetchedRecords,
     starts_in_gaps: &[(LeaderEpoch, i64)],
 ) -> Result<FollowerAppend, FollowError> {
-    partition.append_fetched(
+    partition.append_as_follower(
         sent,
         &fetched.records,
         starts_in_gaps,

@@ -11,13 +11,12 @@ use super::session::FetchSession;
 use super::task::Fetcher;
 use crate::runtime::condition::Obstacle;
 use crate::runtime::disk_space::is_short_of_space;
-use crate::runtime::leader_endpoint::{FetchedPartition, FetchedRecords, FetchedRemovals};
+use crate::runtime::leader_endpoint::{FetchedPartition, FetchedRecords};
 use crate::runtime::partition::{FollowError, FollowerAppend};
 use crate::state::epoch_gaps::epoch_gaps;
 use crate::state::follower::{
     FetchAnswer, FollowerState, FollowerStep, LeaderError, refusal_backoff_ms,
 };
-use crate::state::removals::LeaderRemovals;
 
 /// After appending this many bytes, the fetcher yields its thread to other tasks.
 const BYTES_BETWEEN_YIELDS: usize = 1 << 20;
@@ -35,7 +34,6 @@ impl Fetcher {
         self: &Arc<Self>,
         session: &FetchSession,
         answers: Vec<FetchedPartition>,
-        removals: &FetchedRemovals,
     ) {
         let (mut unyielded, mut flushing) = (0, Vec::new());
         let mut has_begun_slow_step = false;
@@ -65,8 +63,7 @@ impl Fetcher {
             };
             unyielded += bytes;
             let partition = &answered.followed.partition;
-            let removals = removals.get(&key).copied().unwrap_or(LeaderRemovals::NONE);
-            if let Some(slow_step) = self.on_answer(&answered, answer.answer, removals) {
+            if let Some(slow_step) = self.on_answer(&answered, answer.answer) {
                 self.begin_slow_step(answered, slow_step);
                 has_begun_slow_step = true;
             } else if partition.log().is_flush_owed() {
@@ -101,7 +98,6 @@ impl Fetcher {
         &self,
         answered: &Answered,
         answer: Result<FetchedRecords, LeaderError>,
-        removals: LeaderRemovals,
     ) -> Option<SlowStep> {
         let log = answered.followed.partition.followed_log();
         let told = match &answer {
@@ -122,8 +118,7 @@ impl Fetcher {
             FollowerStep::Append { .. } => {
                 let fetched = answer.ok()?;
                 let (partition, sent) = (&answered.followed.partition, answered.sent);
-                let preparation =
-                    partition.on_leader_removals(sent, &fetched, removals, is_short_of_space);
+                let preparation = partition.on_leader_removals(sent, &fetched, is_short_of_space);
                 if let Some(preparation) =
                     preparation.filter(|it| !it.keeps_answer() || log.hole.is_some())
                 {

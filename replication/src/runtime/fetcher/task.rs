@@ -18,7 +18,7 @@ use crate::runtime::BoxFuture;
 use crate::runtime::condition::Obstacle;
 use crate::runtime::context::ReplicaContext;
 use crate::runtime::leader_endpoint::{
-    FetchRequest, FetchResponse, FetchedRemovals, LeaderEndpoint, LeaderEndpointError,
+    FetchRequest, FetchResponse, LeaderEndpoint, LeaderEndpointError,
 };
 use crate::runtime::log_names;
 use crate::runtime::outage::Outage;
@@ -111,13 +111,12 @@ impl Fetcher {
             };
             let sent_ms = self.context.now_ms();
             match self.fetch(request).await {
-                Ok((response, removals)) => {
+                Ok(response) => {
                     if take(&mut failures).count > 0 {
                         self.followed.set_failure(None);
                     }
                     session.on_response(response.session_id);
-                    self.on_answers(&session, response.partitions, &removals)
-                        .await;
+                    self.on_answers(&session, response.partitions).await;
                     self.context.on_fetch_answered(self.leader, sent_ms);
                 }
                 Err(error) => self.on_failure(&mut session, &mut failures, error).await,
@@ -207,10 +206,7 @@ impl Fetcher {
 
     /// Sends `request` and waits for the response. If the leader has parked the fetch when another
     /// partition becomes ready, the leader is asked to answer at once.
-    async fn fetch(
-        &self,
-        request: FetchRequest,
-    ) -> Result<(FetchResponse, FetchedRemovals), LeaderEndpointError> {
+    async fn fetch(&self, request: FetchRequest) -> Result<FetchResponse, LeaderEndpointError> {
         let may_be_parked = request.max_wait_ms > 0;
         let hurry = async {
             self.until_one_is_joining().await;
@@ -219,7 +215,7 @@ impl Fetcher {
         };
         tokio::select! {
             biased;
-            answer = self.endpoint.fetch_with_removals(request) => answer,
+            answer = self.endpoint.fetch(request) => answer,
             never = hurry, if may_be_parked => never,
         }
     }

@@ -72,8 +72,10 @@ impl Leader {
                     broker_epoch: request.broker_epoch,
                     fetch_offset,
                     log_start_offset: 0,
+                    can_append: true,
                 },
                 is_first_look,
+                answered_ms: None,
             },
         );
         let answer = match read {
@@ -90,6 +92,7 @@ impl Leader {
                     log_start_offset: read.log_start_offset,
                     diverging_epoch,
                     records,
+                    removals: read.removals,
                 })
             }
             Err(error) => Err(leader_error(&error)),
@@ -144,6 +147,7 @@ impl Leader {
                 log_start_offset: log.log_start_offset(),
                 diverging_epoch: None,
                 records: Bytes::new(),
+                removals: None,
             }),
         };
         self.position(&key).map(|_| fetched).into_iter().collect()

@@ -15,10 +15,38 @@ use crate::runtime::error::PartitionError;
 use crate::state::commit::{Acks, CommitStatus, commit_status};
 use crate::state::conditional::Condition;
 use crate::state::fencing::check_leader_epoch;
+use crate::state::leader::LeaderState;
 use crate::state::leadership::Moment;
 
 /// Sending up to so many bytes to a follower takes less time than waking another thread for it.
 const SMALL_APPEND_BYTES: usize = 32 << 10;
+
+/// Who appends, and on what terms.
+#[derive(Debug, Clone, Copy)]
+pub struct AppendOptions {
+    pub acks: Acks,
+    pub origin: AppendOrigin,
+    /// What the batch's transaction has to pass.
+    pub check: TxnCheck,
+    /// The only leader epoch in which to append: for a coordinator, whose state was loaded in it.
+    pub leader_epoch: Option<LeaderEpoch>,
+    /// Where in the log, and in which leader epoch, the batch has to enter.
+    pub condition: Option<Condition>,
+}
+
+impl AppendOptions {
+    /// For a client's batch, without further terms.
+    #[must_use]
+    pub fn new(acks: Acks) -> Self {
+        Self {
+            acks,
+            origin: AppendOrigin::Client,
+            check: TxnCheck::None,
+            leader_epoch: None,
+            condition: None,
+        }
+    }
+}
 
 #[derive(Debug)]
 pub struct Appended {
@@ -40,161 +68,84 @@ struct Progress {
 }
 
 impl Partition {
-    /// Appends `records` as the leader, and advances the high watermark if no follower has to be
-    /// waited for.
-    ///
-    /// A flush that `flush.messages` asks for is part of the commit with `acks=all`, and is made in
-    /// this call otherwise.
+    /// Validates one batch, and [appends](Self::append_validated) it.
     ///
     /// # Errors
-    /// Not the leader; too few in-sync replicas for `acks=all`; whatever the log refuses. Nothing
-    /// is written then. If the flush fails, the records are in the log, as in Kafka, and whether
-    /// they survive a crash is unknown.
+    /// Those of [`append_validated`](Self::append_validated).
     pub fn append_as_leader(
         self: &Arc<Self>,
         records: &Bytes,
-        acks: Acks,
-        origin: AppendOrigin,
+        options: AppendOptions,
         now_ms: i64,
     ) -> Result<Appended, PartitionError> {
-        self.append_transactional(None, records, acks, origin, TxnCheck::None, now_ms)
-    }
-
-    /// Like [`append_as_leader`](Self::append_as_leader), but only in `leader_epoch`: for a
-    /// coordinator, whose state was loaded in that epoch.
-    ///
-    /// # Errors
-    /// Those of [`append_as_leader`](Self::append_as_leader), and [`PartitionError::Fenced`] in
-    /// another leader epoch.
-    pub fn append_as_leader_in(
-        self: &Arc<Self>,
-        leader_epoch: LeaderEpoch,
-        records: &Bytes,
-        acks: Acks,
-        origin: AppendOrigin,
-        now_ms: i64,
-    ) -> Result<Appended, PartitionError> {
-        self.append_transactional(
-            Some(leader_epoch),
-            records,
-            acks,
-            origin,
-            TxnCheck::None,
-            now_ms,
-        )
-    }
-
-    /// Like [`append_as_leader`](Self::append_as_leader), for a batch whose transaction has to pass
-    /// `check`.
-    ///
-    /// # Errors
-    /// Those of [`append_as_leader`](Self::append_as_leader), and [`PartitionError::Fenced`] when
-    /// `leader_epoch` is given and is not the current one.
-    pub fn append_transactional(
-        self: &Arc<Self>,
-        leader_epoch: Option<LeaderEpoch>,
-        records: &Bytes,
-        acks: Acks,
-        origin: AppendOrigin,
-        check: TxnCheck,
-        now_ms: i64,
-    ) -> Result<Appended, PartitionError> {
-        self.check_leader(leader_epoch)?;
-        // A coordinator has its own time limit, and would take the refusal for the end of its epoch.
-        if origin == AppendOrigin::Client {
-            self.check_not_cut_off()?;
+        // Validation may wait for the disk.
+        self.check_leader(options.leader_epoch)?;
+        let validated = (self.log).validate(records, options.origin, now_ms, Effort::Unlimited);
+        let batch = validated.map(|it| it.expect("an unlimited effort waits for its turn"));
+        let mut appended = None;
+        let mut keep = |it| appended = Some(it);
+        match batch {
+            Ok(batch) => self.append_validated(Ok(&[batch]), options, now_ms, &mut keep)?,
+            Err(error) => self.append_validated(Err(error), options, now_ms, &mut keep)?,
         }
-        // Before the role lock is taken, since it may wait for the disk.
-        self.log.look_up_producer_of(records, now_ms)?;
-        let append = |epoch| {
-            if origin == AppendOrigin::Client {
-                self.check_room_on_followers()?;
-            }
-            let batch = (self.log).validate(records, origin, now_ms, Effort::Unlimited)?;
-            let infos =
-                (self.log).append_validated(batch.as_slice(), epoch, origin, check, now_ms)?;
-            Ok([infos[0].clone()])
-        };
-        let ([info], progress) = self.append_with(leader_epoch, acks, records.len(), append)?;
-        self.count_appended(std::slice::from_ref(&info));
-        let status = || self.commit_status(progress.led_since, info.last_offset + 1);
-        if acks != Acks::All || info.is_flush_due && matches!(status(), Ok(CommitStatus::Committed))
-        {
-            if info.is_flush_due {
-                self.flush_now()?;
-            }
-            return Ok(Appended { info, commit: None });
-        }
-        Ok(self.appended(info, acks, progress))
+        Ok(appended.expect("the first batch is appended or refused"))
     }
 
-    /// Appends a client's batches that were validated beforehand, so that the role lock is not held
-    /// while they are decompressed.
+    /// Appends batches as the leader, and advances the high watermark if no follower has to be
+    /// waited for. They were validated beforehand, so that the role lock is not held while they are
+    /// decompressed.
     ///
     /// It appends the first batch and as many more as the log writes together with it, and calls
     /// `on_appended` for each. Even with `acks=1` that result may have a flush to wait for.
     ///
     /// # Errors
-    /// Those of [`append_as_leader`](Self::append_as_leader), for the first batch. A validation
-    /// error in `batches` is returned only if the partition would take a valid batch, so that
-    /// errors such as "not the leader" come first.
-    #[doc(hidden)]
+    /// Not the leader, or not in the epoch of the `options`; too few in-sync replicas for
+    /// `acks=all`; a condition that does not hold; whatever the log refuses of the first batch.
+    /// Nothing is written then. A validation error in `batches` is returned only if the partition
+    /// would take a valid batch, so that errors such as "not the leader" come first.
     pub fn append_validated(
         self: &Arc<Self>,
         batches: Result<&[ValidatedBatch], AppendError>,
-        acks: Acks,
-        check: TxnCheck,
+        options: AppendOptions,
         now_ms: i64,
         on_appended: &mut dyn FnMut(Appended),
     ) -> Result<(), PartitionError> {
-        self.check_not_cut_off()?;
+        let AppendOptions {
+            acks,
+            origin,
+            check,
+            leader_epoch,
+            condition,
+        } = options;
+        // A coordinator has its own time limit, and would take the refusal for the end of its epoch.
+        if origin == AppendOrigin::Client {
+            self.check_not_cut_off()?;
+        }
         let all = batches.as_deref().unwrap_or_default();
         let bytes = all.iter().map(ValidatedBatch::size_in_bytes).sum();
-        let (infos, progress) = self.append_with(None, acks, bytes, |epoch| {
-            let batches = batches?;
-            self.check_room_on_followers()?;
-            self.log
-                .append_validated(batches, epoch, AppendOrigin::Client, check, now_ms)
+        let leader_epoch = condition.map(|it| it.leader_epoch).or(leader_epoch);
+        let (infos, progress) = self.append_with(leader_epoch, acks, bytes, |leader| {
+            let (log, batches) = (&self.log, batches?);
+            if origin == AppendOrigin::Client {
+                self.check_room_on_followers()?;
+            }
+            if let Some(condition) = &condition
+                && !(leader.turns).admit(condition, log.log_end_offset(), self.context.now_ms())
+            {
+                return Err(PartitionError::ConditionNotMet);
+            }
+            let infos =
+                log.append_validated(batches, leader.leader_epoch(), origin, check, now_ms)?;
+            if !leader.followers().is_empty() {
+                self.update_backlog(Some(leader), infos.iter().map(|it| it.size_bytes).sum());
+            }
+            Ok(infos)
         })?;
-        self.count_appended(&infos);
+        self.traffic.on_appended(&infos);
         for info in infos {
             on_appended(self.appended(info, acks, progress));
         }
         Ok(())
-    }
-
-    /// Appends one validated batch with `acks=all` if `condition` holds, and otherwise returns `None`.
-    ///
-    /// # Errors
-    /// Those of [`append_as_leader_in`](Self::append_as_leader_in).
-    #[doc(hidden)]
-    pub fn append_if(
-        self: &Arc<Self>,
-        condition: &Condition,
-        batch: &ValidatedBatch,
-        check: TxnCheck,
-        now_ms: i64,
-    ) -> Result<Option<Appended>, PartitionError> {
-        self.check_not_cut_off()?;
-        let append = |epoch| {
-            self.check_room_on_followers()?;
-            let (log, batches) = (&self.log, std::slice::from_ref(batch));
-            let is_admitted =
-                self.turns
-                    .lock()
-                    .admit(condition, log.log_end_offset(), self.context.now_ms());
-            if !is_admitted {
-                return Ok(Default::default());
-            }
-            log.append_validated(batches, epoch, AppendOrigin::Client, check, now_ms)
-        };
-        let (epoch, bytes) = (Some(condition.leader_epoch), batch.size_in_bytes());
-        let (infos, progress) = self.append_with(epoch, Acks::All, bytes, append)?;
-        self.count_appended(&infos);
-        Ok(infos
-            .into_iter()
-            .next()
-            .map(|info| self.appended(info, Acks::All, progress)))
     }
 
     /// Whether the role lock is held for more than a moment, as during a slow segment roll. An
@@ -261,7 +212,7 @@ impl Partition {
             .leader_epoch(epoch.0)
             .build()
             .expect("a header alone is within every limit");
-        let append = |epoch| {
+        let append = |_: &mut LeaderState| {
             // If the log has grown, a producer's batch already lies behind the hole.
             if log.log_end_offset() == end {
                 log.append_as_follower(&batch, &[], epoch, clock::now_ms())?;
@@ -273,7 +224,7 @@ impl Partition {
     }
 
     /// The part that all leader appends share. Under the role lock it checks the role, the epoch
-    /// and the size of the ISR, calls `append` with the current leader epoch, and advances the high
+    /// and the size of the ISR, calls `append` with the leader's state, and advances the high
     /// watermark. Then it wakes parked fetches, which will send about `bytes`. Returns the result
     /// of `append`, and what tells whether the producer still has to wait.
     fn append_with<T>(
@@ -281,14 +232,14 @@ impl Partition {
         leader_epoch: Option<LeaderEpoch>,
         acks: Acks,
         bytes: usize,
-        append: impl FnOnce(LeaderEpoch) -> Result<T, AppendError>,
+        append: impl FnOnce(&mut LeaderState) -> Result<T, PartitionError>,
     ) -> Result<(T, Progress), PartitionError> {
         // Checked before taking the lock too, because a follower may hold it for long while it
         // truncates.
         self.check_leader(leader_epoch)?;
         let _call = self.log.begin_call();
-        let role = aside::lock(&self.role);
-        let leader = self.leader_of(&role)?;
+        let mut role = aside::lock(&self.role);
+        let leader = self.leader_of_mut(&mut role)?;
         // With an expired session another broker may lead by now. `acks=all` is still safe, since
         // the followers of a new leader will not acknowledge this append. With other `acks` this
         // broker would confirm a write that is then lost.
@@ -302,7 +253,7 @@ impl Partition {
                 min_isr: leader.effective_min_isr(),
             });
         }
-        let appended = append(leader.leader_epoch())?;
+        let appended = append(leader)?;
         // Read before `committable` holds the high watermark back. The periodic flush may sync the
         // log at any time, and only `flush_soon` below gets the high watermark moving again.
         let is_flush_owed = self.log.is_flush_owed();
@@ -316,6 +267,9 @@ impl Partition {
         let next = next.and_then(|next| self.committable(next));
         if let Some(next) = next {
             self.log.set_high_watermark(next);
+            if !leader.followers().is_empty() {
+                self.update_backlog(Some(leader), 0);
+            }
         }
         let progress = Progress {
             led_since: leader.led_since(),
@@ -336,13 +290,6 @@ impl Partition {
             self.flush_soon();
         }
         Ok((appended, progress))
-    }
-
-    fn count_appended(&self, infos: &[AppendInfo]) {
-        self.traffic.on_appended(infos);
-        if self.leads_followers() {
-            self.update_backlog(infos.iter().map(|info| info.size_bytes).sum());
-        }
     }
 
     /// Builds the result of an append, with what its producer still has to wait for: the commit,

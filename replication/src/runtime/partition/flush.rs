@@ -74,7 +74,7 @@ impl Partition {
 
     /// Makes the flush that `flush.messages` asks for on this thread, advances the high watermark,
     /// and wakes the requests that waited for either.
-    pub(super) fn flush_now(self: &Arc<Self>) -> Result<(), StorageError> {
+    fn flush_now(self: &Arc<Self>) -> Result<(), StorageError> {
         let _call = self.log.begin_call();
         self.log.flush_owed()?;
         self.move_high_watermark();

@@ -6,7 +6,6 @@
 //! files beside the log rather than deleted.
 
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
@@ -146,37 +145,13 @@ impl Partition {
     }
 
     /// Appends the `records` that the leader returned for the fetch at `sent`, adopts the leader's
-    /// high watermark and log start offset, and wakes the consumers that wait. Flushes if
-    /// `flush.messages` asks for it.
+    /// high watermark and log start offset, and wakes the consumers that wait. A flush that
+    /// `flush.messages` asks for is left to the caller. `starts_in_gaps` lists, in ascending order,
+    /// the leader epochs that begin at offsets which compaction has removed.
     ///
     /// # Errors
     /// [`FollowError`]; the log may have grown by some of the records then.
-    pub fn append_as_follower(
-        self: &Arc<Self>,
-        sent: FetchPosition,
-        records: &Bytes,
-        leader_high_watermark: i64,
-        leader_log_start_offset: i64,
-        now_ms: i64,
-    ) -> Result<FollowerAppend, FollowError> {
-        let appended = self.append_fetched(
-            sent,
-            records,
-            &[],
-            leader_high_watermark,
-            leader_log_start_offset,
-            now_ms,
-        )?;
-        if self.log.is_flush_owed() {
-            self.flush_now()?;
-        }
-        Ok(appended)
-    }
-
-    /// Like [`append_as_follower`](Self::append_as_follower), but leaves the flush to the caller.
-    /// `starts_in_gaps` lists, in ascending order, the leader epochs that begin at offsets which
-    /// compaction has removed.
-    pub(in crate::runtime) fn append_fetched(
+    pub(in crate::runtime) fn append_as_follower(
         &self,
         sent: FetchPosition,
         records: &Bytes,

@@ -58,15 +58,17 @@ impl Partition {
     /// more records; `None` if it knows that all of its records are committed.
     #[doc(hidden)]
     pub fn high_watermark_awaited_by(&self, follower: BrokerId, fetch_offset: i64) -> Option<i64> {
-        let sent = self.sent_high_watermarks.lock().get(&follower).copied();
+        let evidence = self.evidence.lock();
+        let sent = evidence.sent_high_watermarks.get(&follower).copied();
         Some(sent.unwrap_or(0) + 1).filter(|next| *next <= fetch_offset)
     }
 
     /// Notes the high watermark of a fetch response to `follower`.
     #[doc(hidden)]
     pub fn on_high_watermark_sent(&self, follower: BrokerId, high_watermark: i64) {
-        self.sent_high_watermarks
-            .lock()
+        let mut evidence = self.evidence.lock();
+        evidence
+            .sent_high_watermarks
             .insert(follower, high_watermark);
     }
 }

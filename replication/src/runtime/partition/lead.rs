@@ -14,7 +14,9 @@ use crate::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use crate::state::fencing::check_leader_epoch;
 use crate::state::isr::IsrProposal;
-use crate::state::leader::{FollowerFetchRefusal, LeaderEffects, LeaderState, ProposalOutcome};
+use crate::state::leader::{
+    FetchRead, FollowerFetchRefusal, LeaderEffects, LeaderState, ProposalOutcome,
+};
 use crate::state::replica_progress::FollowerFetch;
 use crate::state::replica_progress::ReplicaProgress;
 use crate::state::throttle_queue::ThrottledReplica;
@@ -24,15 +26,15 @@ use crate::state::throttle_queue::ThrottledReplica;
 pub struct FollowerRead {
     /// The follower's id, broker epoch and offsets.
     pub fetch: FollowerFetch,
-    /// Whether this is the first read for the fetch. Only the first counts as an acknowledgement. A
-    /// read after the fetch was parked would make the follower look more recently caught up than it
-    /// was.
+    /// Whether this is the first read for the fetch. Only the first counts as an acknowledgement.
     pub is_first_look: bool,
+    /// When the previous fetch on the follower's connection was answered.
+    pub answered_ms: Option<i64>,
 }
 
 impl Partition {
-    /// Serves a follower's fetch, up to the log end. The first read also records the fetch offset
-    /// as an acknowledgement, which may advance the high watermark or expand the ISR.
+    /// Serves a follower's fetch, up to the log end, and [tells the leader's state](LeaderState::on_fetch)
+    /// of it. That may advance the high watermark or change the ISR.
     ///
     /// # Errors
     /// Those of [`read`](Self::read); also when the fetcher is not a replica, or has restarted
@@ -41,23 +43,6 @@ impl Partition {
         self: &Arc<Self>,
         request: PartitionReadRequest,
         follower: FollowerRead,
-    ) -> Result<PartitionRead, PartitionError> {
-        self.serve_follower(request, follower, true, None)
-    }
-
-    /// Like [`read_for_follower`](Self::read_for_follower), for a follower that may have said that it
-    /// [cannot append](highwater_storage::tags::ROOM_TAG). If that one is behind, it leaves the ISR
-    /// at once. `answered_ms` is when the previous fetch on the follower's connection was answered.
-    ///
-    /// # Errors
-    /// Those of [`read_for_follower`](Self::read_for_follower).
-    #[doc(hidden)]
-    pub fn serve_follower(
-        self: &Arc<Self>,
-        request: PartitionReadRequest,
-        follower: FollowerRead,
-        can_append: bool,
-        answered_ms: Option<i64>,
     ) -> Result<PartitionRead, PartitionError> {
         let request = PartitionReadRequest {
             isolation: ReadIsolation::LogEnd,
@@ -72,39 +57,37 @@ impl Partition {
                 names_leader_epoch: request.current_leader_epoch.is_some(),
             });
         }
-        let checked_in = view.leader_epoch;
+        let fetch = &follower.fetch;
         let log_end_offset = self.log.log_end_offset();
         let is_throttled = self.is_leader_throttled.load(Ordering::Relaxed);
-        let mut read = if is_throttled && self.is_held_back_by_throttle(&view, &follower.fetch) {
-            self.read_log(PartitionReadRequest {
+        let request = if is_throttled && self.is_held_back_by_throttle(&view, fetch) {
+            PartitionReadRequest {
                 max_bytes: 0,
                 at_least_one_batch: false,
                 ..request
-            })?
+            }
         } else {
-            self.read_log(request)?
+            request
         };
-        let is_blocked = !can_append
-            && (read.diverging_epoch.is_some() || follower.fetch.fetch_offset < log_end_offset);
-        if read.diverging_epoch.is_some() || !follower.is_first_look {
-            // The read took no lock, so its result is valid only if the leader epoch has lasted.
-            self.check_same_leadership(checked_in, request.current_leader_epoch)?;
+        let (read, removals) = self.with_removals(|| self.read_log(request));
+        let mut read = read?;
+        let found = FetchRead {
+            checked_in: view.leader_epoch,
+            log_end_offset,
+            is_diverging: read.diverging_epoch.is_some(),
+            is_first_look: follower.is_first_look,
+            is_short_of_room: !view.isr.contains(&replica) && self.is_short_of_room(replica),
+        };
+        if found.acknowledges() || found.is_blocked(fetch) {
+            self.on_fetch(fetch, found, request)?;
         } else {
-            let fetch = &follower.fetch;
-            let may_join = !is_blocked && !self.is_short_of_room(&view, replica);
-            self.on_follower_fetch(fetch, may_join, checked_in, log_end_offset, request)?;
+            // The read took no lock, so its result is valid only if the leader epoch has lasted.
+            self.check_same_leadership(found.checked_in, request.current_leader_epoch)?;
         }
         if follower.is_first_look {
-            self.note_follower(replica, checked_in, answered_ms);
+            self.note_follower(replica, found.checked_in, follower.answered_ms);
         }
-        if is_blocked {
-            self.note_blocked(replica);
-            self.lead(|leader, partition| {
-                let offsets = partition.offsets();
-                (partition.context)
-                    .at_this_moment(|moment| leader.on_blocked_follower(replica, offsets, moment))
-            });
-        }
+        read.removals = removals;
         // Sampled after the acknowledgement, which may have moved the high watermark. They may lie
         // beyond the records read: the follower limits them to its own log end.
         read.log_start_offset = self.log.log_start_offset();
@@ -161,29 +144,20 @@ impl Partition {
     }
 
     /// Passes a follower's fetch to the leader's state machine under the role lock, and carries out
-    /// the effects. `read_log_end_offset` is the log end offset that was sampled before the read.
-    fn on_follower_fetch(
+    /// the effects.
+    fn on_fetch(
         self: &Arc<Self>,
         fetch: &FollowerFetch,
-        may_join: bool,
-        checked_in: LeaderEpoch,
-        read_log_end_offset: i64,
+        read: FetchRead,
         request: PartitionReadRequest,
     ) -> Result<(), PartitionError> {
         let (deferred, low_watermark) = {
             let mut role = aside::lock(&self.role);
             let offsets = self.offsets();
             let leader = self.leader_of_mut(&mut role)?;
-            let effects = self.context.at_this_moment(|moment| {
-                leader.on_fetch(
-                    fetch,
-                    may_join,
-                    checked_in,
-                    read_log_end_offset,
-                    offsets,
-                    moment,
-                )
-            });
+            let effects = self
+                .context
+                .at_this_moment(|moment| leader.on_fetch(fetch, read, offsets, moment));
             let effects = effects.map_err(|refusal| match refusal {
                 FollowerFetchRefusal::AnotherLeaderEpoch { current, .. } => {
                     match check_leader_epoch(current, request.current_leader_epoch) {
@@ -203,9 +177,9 @@ impl Partition {
             let low_watermark = (self.low_watermark_watch.waiting() > 0)
                 .then(|| self.low_watermark_of(leader, offsets.log_start_offset));
             self.log_proposal(leader, &effects);
-            let deferred = self.carry_out(effects);
+            let deferred = self.carry_out(&mut role, effects);
             if deferred.wake_all {
-                self.publish(&role);
+                self.publish(&mut role);
             }
             (deferred, low_watermark)
         };
@@ -331,7 +305,10 @@ impl Partition {
 
     /// Runs `event` on the leader's state machine under the role lock, and carries out its effects.
     /// Does nothing when this broker does not lead.
-    fn lead(self: &Arc<Self>, event: impl FnOnce(&mut LeaderState, &Self) -> LeaderEffects) {
+    pub(super) fn lead(
+        self: &Arc<Self>,
+        event: impl FnOnce(&mut LeaderState, &Self) -> LeaderEffects,
+    ) {
         let deferred = {
             let mut role = aside::lock(&self.role);
             let Some(leader) = role.replica.as_leader_mut() else {
@@ -339,9 +316,9 @@ impl Partition {
             };
             let effects = event(leader, self);
             self.log_proposal(leader, &effects);
-            let deferred = self.carry_out(effects);
+            let deferred = self.carry_out(&mut role, effects);
             if deferred.wake_all {
-                self.publish(&role);
+                self.publish(&mut role);
             }
             deferred
         };
@@ -359,7 +336,10 @@ impl Partition {
         leader.ok_or_else(|| self.view.load().not_leader())
     }
 
-    fn leader_of_mut<'a>(&self, role: &'a mut Role) -> Result<&'a mut LeaderState, PartitionError> {
+    pub(super) fn leader_of_mut<'a>(
+        &self,
+        role: &'a mut Role,
+    ) -> Result<&'a mut LeaderState, PartitionError> {
         let leader = role.replica.as_leader_mut();
         leader.ok_or_else(|| self.view.load().not_leader())
     }

@@ -4,6 +4,8 @@
 //!
 //! - One lock, the *role lock*, guards the replica's state machine. It is held for appends,
 //!   truncations and changes of role, so no batch is written in a leader epoch that has ended here.
+//! - What belongs to a leadership is in [`LeaderState`](crate::state::leader::LeaderState), and ends
+//!   with it. Only what has to be read while an append hangs is kept outside the lock.
 //! - Each change of the role or the ISR is published as a [`PartitionView`] before the lock is
 //!   released. Reads and waits use that view and the log's atomics, without the lock.
 //! - Waiters are woken and proposals are queued after the lock is released. The exception is a log
@@ -35,7 +37,7 @@ mod room;
 mod standing;
 pub(super) mod view;
 
-pub use append::Appended;
+pub use append::{AppendOptions, Appended};
 #[doc(hidden)]
 pub use at_end::ReportedOffsets;
 pub use follow::{FollowError, FollowerAppend};

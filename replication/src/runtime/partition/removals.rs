@@ -11,8 +11,8 @@ use crate::runtime::leader_endpoint::FetchedRecords;
 use crate::state::follower::FetchPosition;
 use crate::state::leader::LeaderState;
 use crate::state::removals::{
-    LeaderRemovals, NewCopy, OutdatedStep, Outsider, OwnLog, RemovalStep, RemovalWait, WaitInput,
-    outdated_step, removal_step,
+    LeaderRemovals, NewCopy, OutdatedStep, OwnLog, RemovalStep, WaitInput, outdated_step,
+    removal_step,
 };
 
 /// What a follower has to do to its log before it can use an answer of its leader.
@@ -36,8 +36,7 @@ impl Preparation {
 impl Partition {
     /// Calls `read`, which reads records for a follower. Also returns what that follower has to be told with them,
     /// unless the log is not compacted and lacks nothing.
-    #[doc(hidden)]
-    pub fn with_removals<T>(&self, read: impl FnOnce() -> T) -> (T, Option<LeaderRemovals>) {
+    pub(super) fn with_removals<T>(&self, read: impl FnOnce() -> T) -> (T, Option<LeaderRemovals>) {
         let (log, before) = (&self.log, self.log.removals());
         let clean_below = (log.is_compacted() || before.below > 0).then(|| log.clean_below());
         let result = read();
@@ -57,27 +56,20 @@ impl Partition {
     }
 
     /// Tells the log how far its removals may go, after a change of the role, the ISR or the settings.
-    pub(super) fn limit_removals_as(&self, role: &Role) {
-        if let Some(leader) = role.replica.as_leader() {
+    pub(super) fn limit_removals_as(&self, role: &mut Role) {
+        if let Some(leader) = role.replica.as_leader_mut() {
             self.limit_removals(leader);
         } else if role.leadership.leader_epoch != self.leader_epoch() {
-            *self.removal_wait.lock() = RemovalWait::default();
             // Until the new leader says more.
             self.log.set_removal_limit(0);
         }
     }
 
     /// Tells a leader's log how far its removals may go. Needs the role lock.
-    pub(super) fn limit_removals(&self, leader: &LeaderState) {
+    pub(super) fn limit_removals(&self, leader: &mut LeaderState) {
         if !self.log.is_compacted() {
             return;
         }
-        let outsiders = (leader.followers().iter())
-            .filter(|(broker, _)| !leader.isr().committed().contains(broker))
-            .map(|(broker, progress)| Outsider {
-                broker: *broker,
-                end_offset: progress.log_end_offset,
-            });
         let input = WaitInput {
             now_ms: self.context.now_ms(),
             replica_lag_time_max_ms: self.context.settings().replica_lag_time_max_ms,
@@ -85,8 +77,7 @@ impl Partition {
             log_end_offset: self.log.log_end_offset(),
             removed_below: self.log.removals().below,
         };
-        let limit = self.removal_wait.lock().limit(outsiders, input);
-        self.log.set_removal_limit(limit);
+        self.log.set_removal_limit(leader.removal_limit(input));
     }
 
     /// Ends a copy that an unclean election has cut short, before this replica leads. Needs the role lock.
@@ -102,17 +93,16 @@ impl Partition {
         Ok(())
     }
 
-    /// Takes note of what the `leader` says with its `answer` to the fetch at `sent`. Returns `None` if the answer can
+    /// Takes note of what the leader says with its `answer` to the fetch at `sent`. Returns `None` if the answer can
     /// be used, and otherwise the argument for [`prepare`](Self::prepare). `is_short_of_space` is asked about
     /// the bytes of the answer.
     pub(in crate::runtime) fn on_leader_removals(
         &self,
         sent: FetchPosition,
         answer: &FetchedRecords,
-        leader: LeaderRemovals,
         is_short_of_space: impl FnOnce(&Log, u64) -> bool,
     ) -> Option<Preparation> {
-        let log = &self.log;
+        let (log, leader) = (&self.log, answer.removals.unwrap_or(LeaderRemovals::NONE));
         if log.removal_limit() != leader.limit {
             let _role = self.follow_in(sent.leader_epoch).ok()?;
             log.set_removal_limit(leader.limit);

@@ -1,6 +1,5 @@
 //! The state of a partition, and the changes of its role.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -16,17 +15,15 @@ use super::view::{PartitionView, RoleView, role_view};
 use crate::runtime::context::ReplicaContext;
 use crate::runtime::error::PartitionError;
 use crate::runtime::flush_queues::Flushing;
+use crate::runtime::follower_disks::BacklogShare;
 use crate::runtime::offset_watch::OffsetWatch;
 use crate::runtime::stored_log_start::StoredLogStart;
 use crate::runtime::topic_settings::leader_config;
 use crate::runtime::traffic::TopicTraffic;
-use crate::state::conditional::Turns;
 use crate::state::isr::IsrProposal;
 use crate::state::leader::LeaderEffects;
 use crate::state::leadership::{Leadership, LogOffsets};
-use crate::state::removals::RemovalWait;
 use crate::state::replica::{ReplicaRole, ReplicaState, RoleChange};
-use crate::state::room::Backlog;
 use crate::state::truncation::FollowerLog;
 
 /// One partition that this broker hosts.
@@ -51,19 +48,11 @@ pub struct Partition {
     pub(super) idle_followers: Mutex<Vec<Arc<IdleFollower>>>,
     /// Locked after the role lock, and before `idle_followers`.
     pub(super) evidence: Mutex<Evidence>,
-    /// The high watermark that each follower was last sent; empty unless followers serve consumers.
-    pub(super) sent_high_watermarks: Mutex<BTreeMap<BrokerId, i64>>,
     /// Lets one producer at a time take a blocking thread to wait for the role lock, while that is
     /// held over disk I/O.
     pub(super) role_waiters: tokio::sync::Mutex<()>,
-    /// Locked only under the role lock.
-    pub(super) turns: Mutex<Turns>,
-    /// Locked only under the role lock.
-    pub(super) removal_wait: Mutex<RemovalWait>,
-    /// What the followers have yet to copy. It is part of the broker's sum until this replica stops leading.
-    pub(super) backlog: Mutex<Backlog>,
-    /// When each follower last said that it cannot append.
-    pub(super) blocked_ms: Mutex<BTreeMap<BrokerId, i64>>,
+    /// The leader's backlog as last published, for those who must not wait for the role lock.
+    pub(super) backlog: BacklogShare,
     /// Whether the topic's `leader.` and `follower.replication.throttled.replicas` name this
     /// replica.
     pub(super) is_leader_throttled: AtomicBool,
@@ -123,6 +112,7 @@ impl Partition {
             partition_epoch: replica.partition_epoch(),
             replicas: Vec::new(),
             isr: Vec::new(),
+            uncounted: Vec::new(),
         };
         let view = PartitionView {
             leadership: leadership.clone(),
@@ -150,12 +140,8 @@ impl Partition {
             flushing: Mutex::default(),
             idle_followers: Mutex::default(),
             evidence: Mutex::default(),
-            sent_high_watermarks: Mutex::default(),
             role_waiters: tokio::sync::Mutex::default(),
-            turns: Mutex::default(),
-            removal_wait: Mutex::default(),
-            backlog: Mutex::default(),
-            blocked_ms: Mutex::default(),
+            backlog: BacklogShare::default(),
             is_leader_throttled: AtomicBool::new(false),
             is_follower_throttled: AtomicBool::new(false),
             is_observer: AtomicBool::new(false),
@@ -251,16 +237,6 @@ impl Partition {
     /// # Errors
     /// When the start of a new leader epoch cannot be written; the partition has no role then.
     pub fn become_as(self: &Arc<Self>, next: Leadership) -> Result<FetcherChange, PartitionError> {
-        self.apply_metadata(next, &[])
-    }
-
-    /// Like [`become_as`](Self::become_as), with the replicas that by the same metadata do not
-    /// raise the minimum ISR.
-    pub(in crate::runtime) fn apply_metadata(
-        self: &Arc<Self>,
-        next: Leadership,
-        uncounted: &[BrokerId],
-    ) -> Result<FetcherChange, PartitionError> {
         let (change, deferred) = {
             let mut role = aside::lock(&self.role);
             if next.leader == Some(self.context.local_broker())
@@ -268,11 +244,11 @@ impl Partition {
             {
                 self.end_unfinished_copy().inspect_err(|_| {
                     role.replica.on_removed();
-                    self.publish(&role);
+                    self.publish(&mut role);
                 })?;
             }
             let _call = self.log.begin_call();
-            let changed = self.change_role(&mut role, next, uncounted);
+            let changed = self.change_role(&mut role, next);
             drop(role);
             changed.inspect_err(|_| self.wake_all())?
         };
@@ -307,7 +283,6 @@ impl Partition {
         &self,
         role: &mut Role,
         next: Leadership,
-        uncounted: &[BrokerId],
     ) -> Result<(FetcherChange, DeferredEffects), PartitionError> {
         self.report_restored_segment(&next.replicas);
         self.apply_recorded_deletions(next.leader == Some(self.context.local_broker()));
@@ -315,7 +290,7 @@ impl Partition {
         let was_leader = role.replica.as_leader().is_some();
         let change = self
             .context
-            .at_this_moment(|moment| role.replica.on_metadata(&next, uncounted, offsets, moment));
+            .at_this_moment(|moment| role.replica.on_leadership(&next, offsets, moment));
         let (fetcher, deferred) = match change {
             RoleChange::Unchanged => return Ok((FetcherChange::None, DeferredEffects::default())),
             RoleChange::Leader {
@@ -348,7 +323,7 @@ impl Partition {
                     self.publish(role);
                     return Err(error.into());
                 }
-                (FetcherChange::None, self.carry_out(effects))
+                (FetcherChange::None, self.carry_out(role, effects))
             }
             RoleChange::Follower { is_new_epoch } => {
                 let Leadership {
@@ -400,7 +375,7 @@ impl Partition {
             let mut role = aside::lock(&self.role);
             role.replica.on_removed();
             role.leadership.leader = None;
-            self.publish(&role);
+            self.publish(&mut role);
         }
         self.wake_all();
     }
@@ -417,8 +392,8 @@ impl Partition {
             let effects = self
                 .context
                 .at_this_moment(|moment| role.replica.on_config(leader_config, offsets, moment));
-            let deferred = self.carry_out(effects);
-            self.publish(&role);
+            let deferred = self.carry_out(&mut role, effects);
+            self.publish(&mut role);
             DeferredEffects {
                 wake_all: true,
                 ..deferred
@@ -434,8 +409,7 @@ impl Partition {
 
     /// Carries out the part of a leader's `effects` that needs the role lock, which is to set the
     /// high watermark. Returns the rest, for [`finish`](Self::finish).
-    pub(super) fn carry_out(&self, effects: LeaderEffects) -> DeferredEffects {
-        debug_assert!(self.role.is_locked(), "the role lock is held");
+    pub(super) fn carry_out(&self, role: &mut Role, effects: LeaderEffects) -> DeferredEffects {
         let high_watermark = effects
             .high_watermark
             .and_then(|next| self.committable(next));
@@ -449,7 +423,7 @@ impl Partition {
                 "a leader's high watermark goes back"
             );
             self.log.set_high_watermark(high_watermark);
-            self.update_backlog(0);
+            self.update_backlog(role.replica.as_leader_mut(), 0);
         }
         DeferredEffects {
             high_watermark,
@@ -460,7 +434,7 @@ impl Partition {
 
     /// Publishes `role` as the new [`PartitionView`], for the readers that take no lock. Called
     /// with the role lock held.
-    pub(super) fn publish(&self, role: &Role) {
+    pub(super) fn publish(&self, role: &mut Role) {
         self.limit_removals_as(role);
         self.note_members(role);
         let mut leadership = role.leadership.clone();
@@ -483,7 +457,7 @@ impl Partition {
         self.leading_epoch.set(None);
         self.view.store(Arc::new(next));
         self.leading_epoch.set(leading_epoch);
-        self.update_backlog(0);
+        self.update_backlog(role.replica.as_leader_mut(), 0);
     }
 
     /// Counts an ISR expansion or shrink between two views of the same leader epoch in the metrics.

@@ -1,6 +1,8 @@
 //! Applies [the rule for a leader without a session](crate::state::confirmation). It never takes the role lock, since a
 //! broker whose disk hangs has no session either.
 
+use std::collections::BTreeMap;
+
 use highwater_storage::{BrokerId, LeaderEpoch};
 
 use super::role::{Partition, Role};
@@ -8,19 +10,26 @@ use super::view::PartitionView;
 use crate::runtime::error::PartitionError;
 use crate::state::confirmation::{Confirmations, Members, Standing};
 
-/// What a leader's standing is judged by.
+/// What a leader has heard from its followers and told them. It is kept outside the role lock, so that neither the
+/// leader's standing nor a response to a follower waits for an append.
 #[derive(Debug, Default)]
 pub(super) struct Evidence {
     /// As of the published view.
     members: Members,
     confirmations: Confirmations,
+    /// The high watermark that each follower was last sent in this leadership; empty unless followers serve consumers.
+    pub(super) sent_high_watermarks: BTreeMap<BrokerId, i64>,
 }
 
 impl Partition {
     /// Copies the ISR of `role`, which is about to be published.
     pub(super) fn note_members(&self, role: &Role) {
         let members = role.replica.as_leader().map(Members::of);
-        self.evidence.lock().members = members.unwrap_or_default();
+        let mut evidence = self.evidence.lock();
+        if members.is_none() {
+            evidence.sent_high_watermarks.clear();
+        }
+        evidence.members = members.unwrap_or_default();
     }
 
     /// See [`Confirmations::on_fetch`].
@@ -42,17 +51,13 @@ impl Partition {
         let Evidence {
             members,
             confirmations,
+            ..
         } = &mut *evidence;
         for idle in &*self.idle_followers.lock() {
             confirmations.on_idle_fetch(idle.replica, idle.last_fetch().answered_ms);
         }
-        let now_ms = self.context.now_ms();
-        match self.context.session_timeout_ms() {
-            Some(patience_ms) => {
-                confirmations.standing(view.leader_epoch, members, patience_ms, now_ms)
-            }
-            None => Standing::Unconfirmed,
-        }
+        let (patience_ms, now_ms) = (self.context.session_timeout_ms(), self.context.now_ms());
+        confirmations.standing(view.leader_epoch, members, patience_ms, now_ms)
     }
 
     /// Fails with [`PartitionError::NotLeader`] if another replica may have been elected without this leader's knowing.

@@ -64,7 +64,7 @@ impl ReplicaManager {
         self.backlog_due.notified().await;
     }
 
-    /// Deletes and opens logs that [`apply_until`](Self::apply_until) has left for later, for one
+    /// Deletes and opens logs that [`apply`](Self::apply) has left for later, for one
     /// short turn. Returns whether another turn is needed. Blocks.
     #[doc(hidden)]
     pub fn work_on_backlog(&self, now_ms: i64) -> bool {

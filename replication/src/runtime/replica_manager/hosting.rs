@@ -147,8 +147,7 @@ impl ReplicaManager {
             }
         };
         let outcome = opened.and_then(|partition| {
-            let change =
-                partition.apply_metadata(metadata.into(), metadata.uncounted_replicas())?;
+            let change = partition.become_as(metadata.into())?;
             Ok((partition, change))
         });
         match outcome {
@@ -276,6 +275,7 @@ impl From<&PartitionImage> for Leadership {
             partition_epoch: image.partition_epoch,
             replicas: image.replicas.clone(),
             isr: image.isr.clone(),
+            uncounted: image.uncounted_replicas().to_vec(),
         }
     }
 }

@@ -17,14 +17,11 @@ impl ReplicaManager {
     /// `image` must contain the registration of this run of the broker. An older image may lack
     /// topics that have records here. It may also name this broker as leader or in sync on account
     /// of records that the restart has lost.
-    pub fn load(&self, image: &Arc<ClusterImage>, now_ms: i64) {
-        self.load_since(image, image, now_ms);
-    }
-
-    /// Like [`load`](Self::load), for a broker that has caught up from `stored`, the metadata on
-    /// its disk, to `image`. Replicas that it lost in between are deleted, as they would have been
-    /// had it been running. Records without a readable topic id are only set aside.
-    pub fn load_since(&self, stored: &ClusterImage, image: &Arc<ClusterImage>, now_ms: i64) {
+    ///
+    /// The broker has caught up to `image` from `stored`, the metadata on its disk. Replicas that it
+    /// lost in between are deleted, as they would have been had it been running. Records without a
+    /// readable topic id are only set aside.
+    pub fn load(&self, stored: &ClusterImage, image: &Arc<ClusterImage>, now_ms: i64) {
         for topic in image.topics() {
             warn_of_unusable(image, &topic.name);
         }

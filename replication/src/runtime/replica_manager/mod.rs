@@ -130,15 +130,9 @@ impl ReplicaManager {
     }
 
     /// Applies a change of the metadata: deletes and creates logs, and updates topic settings,
-    /// leaders and ISRs.
-    pub fn apply(&self, image: &Arc<ClusterImage>, delta: &ClusterDelta, now_ms: i64) {
-        self.apply_until(image, delta, now_ms, None);
-    }
-
-    /// Like [`apply`](Self::apply), but once `deadline` has passed it leaves the creation and
-    /// deletion of logs to [`work_on_backlog`](Self::work_on_backlog).
-    #[doc(hidden)]
-    pub fn apply_until(
+    /// leaders and ISRs. Once `deadline` has passed, it leaves the creation and deletion of logs to
+    /// [`work_on_backlog`](Self::work_on_backlog).
+    pub fn apply(
         &self,
         image: &Arc<ClusterImage>,
         delta: &ClusterDelta,

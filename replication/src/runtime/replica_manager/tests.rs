@@ -20,7 +20,7 @@ use super::super::leader_endpoint::{
     FetchPartition, FetchRequest, FetchResponse, FetchedPartition, FetchedRecords, LeaderEndpoint,
     LeaderEndpointError, LeaderEndpointFactory, ReplicaOffset, TopicIdPartition,
 };
-use super::super::partition::{Appended, FollowerRead};
+use super::super::partition::{AppendOptions, Appended, FollowerRead};
 use super::super::read::{OffsetQuery, PartitionReadRequest, ReadIsolation};
 use super::super::testing::{B1, B2, B3, batch, image, read_request};
 use super::*;
@@ -86,7 +86,7 @@ impl Cluster {
             let defaults = LogDefaults::from([("min.insync.replicas", "2".to_owned())]);
             let logs = Arc::new(logs.expect("opened"));
             let replicas = Arc::new(ReplicaManager::new(broker, logs, defaults));
-            replicas.load(&image, clock::now_ms());
+            replicas.load(&image, &image, clock::now_ms());
             let epoch = image.broker(broker).expect("registered").epoch;
             replicas.context().set_broker_epoch(epoch);
             let settings = ReplicaSettings {
@@ -178,7 +178,8 @@ impl Cluster {
         let unheard = self.0.unheard.lock().remove(&broker);
         let image = Arc::clone(&self.0.image.lock());
         if let Some(delta) = unheard {
-            self.replicas(broker).apply(&image, &delta, clock::now_ms());
+            self.replicas(broker)
+                .apply(&image, &delta, clock::now_ms(), None);
         }
     }
 
@@ -211,8 +212,7 @@ impl Cluster {
     fn produce(&self, broker: BrokerId, acks: Acks) -> Result<Appended, PartitionError> {
         self.partition(broker).append_as_leader(
             &batch(0, -1, 1),
-            acks,
-            AppendOrigin::Client,
+            AppendOptions::new(acks),
             clock::now_ms(),
         )
     }
@@ -271,7 +271,7 @@ impl Shared {
                 let mut unheard = self.unheard.lock();
                 unheard.entry(*broker).or_default().merge(delta.clone());
             } else {
-                node.replicas.apply(&image, &delta, clock::now_ms());
+                node.replicas.apply(&image, &delta, clock::now_ms(), None);
             }
         }
     }

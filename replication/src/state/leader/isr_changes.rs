@@ -20,24 +20,9 @@ impl LeaderState {
         self.shrink_isr(is_due, log, moment)
     }
 
-    /// Stops waiting for a follower that lacks records and says that it cannot append them. It is
-    /// proposed for removal now, and not after `replica.lag.time.max.ms`. While another proposal is
-    /// pending, that is left to its next fetch.
-    pub(crate) fn on_blocked_follower(
-        &mut self,
-        follower: BrokerId,
-        log: LogOffsets,
-        moment: &Moment<'_>,
-    ) -> LeaderEffects {
-        if let Some(progress) = self.follower_mut(follower) {
-            progress.last_caught_up_ms = None;
-        }
-        self.shrink_isr(|_, broker| broker == follower, log, moment)
-    }
-
     /// Proposes to remove from the ISR the followers for which `is_due` holds, unless a proposal is
     /// pending.
-    fn shrink_isr(
+    pub(super) fn shrink_isr(
         &mut self,
         is_due: impl Fn(&Self, BrokerId) -> bool,
         log: LogOffsets,

@@ -4,6 +4,7 @@ use super::super::leadership::BrokerStanding;
 use super::*;
 use crate::state::alter_partition::{AlterPartitionError, AlteredPartition};
 use crate::state::isr::{IsrMember, IsrProposal};
+use crate::state::replica_progress::FollowerFetch;
 
 const B1: BrokerId = BrokerId(1);
 const B2: BrokerId = BrokerId(2);
@@ -32,6 +33,7 @@ fn leadership(leader_epoch: i32, partition_epoch: i32, isr: &[BrokerId]) -> Lead
         partition_epoch: PartitionEpoch(partition_epoch),
         replicas: vec![B1, B2, B3],
         isr: isr.to_vec(),
+        uncounted: Vec::new(),
     }
 }
 
@@ -78,6 +80,9 @@ impl Leading {
                 uncounted: Vec::new(),
                 config: LeaderConfig::default(),
                 last_proposal: 0,
+                backlog: Backlog::default(),
+                turns: Turns::default(),
+                removal_wait: RemovalWait::default(),
             },
             log,
             now_ms: 1_000_000,
@@ -120,13 +125,14 @@ impl Leading {
             broker_epoch: BrokerEpoch(broker_epoch),
             fetch_offset,
             log_start_offset: 0,
+            can_append: true,
         };
         let epoch = self.state.leader_epoch();
         let end = self.log.log_end_offset;
         let log = self.log;
         let effects = with_moment!(self, |moment| {
             self.state
-                .on_follower_fetch(&fetch, epoch, end, log, &moment)
+                .on_fetch(&fetch, FetchRead::first(epoch, end), log, &moment)
         });
         if let Ok(effects) = &effects {
             self.carry_out(effects);

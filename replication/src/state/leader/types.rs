@@ -3,7 +3,7 @@
 use highwater_storage::{BrokerId, LeaderEpoch};
 
 use crate::state::isr::IsrProposal;
-use crate::state::replica_progress::StaleBrokerEpoch;
+use crate::state::replica_progress::{FollowerFetch, StaleBrokerEpoch};
 
 /// The settings of a partition that its leader looks at.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +19,46 @@ impl Default for LeaderConfig {
         Self {
             min_insync_replicas: 1,
             observers: Vec::new(),
+        }
+    }
+}
+
+/// What the leader has found when it read its log for a follower's fetch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FetchRead {
+    /// The leader epoch in which the fetch was checked for divergence.
+    pub checked_in: LeaderEpoch,
+    /// The leader's log end offset, sampled before the read.
+    pub log_end_offset: i64,
+    /// The follower's log is not a prefix of the leader's.
+    pub is_diverging: bool,
+    /// Whether this is the first read for the fetch, and not one after it was parked.
+    pub is_first_look: bool,
+    /// The follower's disk is full, and the leader's is not.
+    pub is_short_of_room: bool,
+}
+
+impl FetchRead {
+    /// Whether the fetch offset acknowledges the records before it. A later read would make the follower look more
+    /// recently caught up than it was.
+    pub(crate) fn acknowledges(&self) -> bool {
+        self.is_first_look && !self.is_diverging
+    }
+
+    /// Whether the follower has to change its log, and cannot.
+    pub(crate) fn is_blocked(&self, fetch: &FollowerFetch) -> bool {
+        !fetch.can_append && (self.is_diverging || fetch.fetch_offset < self.log_end_offset)
+    }
+
+    /// The first read for a follower that neither diverges nor lacks room.
+    #[cfg(test)]
+    pub(crate) fn first(checked_in: LeaderEpoch, log_end_offset: i64) -> Self {
+        Self {
+            checked_in,
+            log_end_offset,
+            is_diverging: false,
+            is_first_look: true,
+            is_short_of_room: false,
         }
     }
 }

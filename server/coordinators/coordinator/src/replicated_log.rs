@@ -7,7 +7,7 @@ use futures_util::future::FutureExt;
 use highwater_error_code::ErrorCode;
 use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::runtime::error::PartitionError;
-use highwater_replication::runtime::partition::{Partition, RoleView};
+use highwater_replication::runtime::partition::{AppendOptions, Partition, RoleView};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{BatchHeader, Batches, Record, RecordReader, verify_crc};
@@ -92,15 +92,19 @@ impl ReplicatedLog {
     ) -> Result<Appended, ResponseError> {
         let partition = self.partition(partition)?;
         let end_offset = partition.log().log_end_offset();
-        let epoch = Some(LeaderEpoch(leader_epoch));
-        let appended =
-            partition.append_transactional(epoch, batch, Acks::All, origin, check, now_ms);
+        let options = AppendOptions {
+            origin,
+            check,
+            leader_epoch: Some(LeaderEpoch(leader_epoch)),
+            ..AppendOptions::new(Acks::All)
+        };
+        let appended = partition.append_as_leader(batch, options, now_ms);
         match appended.map_err(|error| error.error_code()) {
             Ok(appended) => Ok(Appended {
                 base_offset: appended.info.base_offset,
                 commit: appended.commit.map(commit),
             }),
-            // After a failed flush the batch is in the log, so report a failed commit and not a refusal.
+            // If the disk has failed after the write, the batch is in the log, so report a failed commit and not a refusal.
             Err(error) if partition.log().log_end_offset() != end_offset => Ok(Appended {
                 base_offset: end_offset,
                 commit: Some(std::future::ready(Err(error)).boxed()),

@@ -105,6 +105,7 @@ impl RefusalReason {
             | PartitionError::Append(AppendError::Storage(_)) => Self::Storage,
             PartitionError::InconsistentTopicId
             | PartitionError::OffsetOutOfRange { .. }
+            | PartitionError::ConditionNotMet
             | PartitionError::DeletionNotAllowed
             | PartitionError::Append(_)
             | PartitionError::Read(_) => return None,

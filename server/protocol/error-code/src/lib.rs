@@ -85,7 +85,9 @@ impl ErrorCode for PartitionError {
             Self::Fenced(EpochFence::Unknown { .. }) => ResponseError::UnknownLeaderEpoch,
             Self::NotEnoughReplicas { .. } => ResponseError::NotEnoughReplicas,
             Self::NotEnoughReplicasAfterAppend => ResponseError::NotEnoughReplicasAfterAppend,
-            Self::OffsetOutOfRange { .. } => ResponseError::OffsetOutOfRange,
+            Self::OffsetOutOfRange { .. } | Self::ConditionNotMet => {
+                ResponseError::OffsetOutOfRange
+            }
             Self::Offline(_) => ResponseError::KafkaStorageError,
             Self::DeletionNotAllowed => ResponseError::PolicyViolation,
             Self::Append(error) => error.error_code(),

@@ -9,10 +9,10 @@ use std::time::Duration;
 use bytes::{Buf, Bytes};
 use highwater_broker::api::table::Dispatched;
 use highwater_broker::api::{CloseReason, RequestContext};
+use highwater_host::net::Loopback;
 use highwater_network::{
     ListenerConfig, ListenerKind, NetworkConfig, NetworkMetrics, RequestHandler, SocketServer,
 };
-use highwater_host::net::Loopback;
 use kafka_protocol::messages::ApiVersionsResponse;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, Protocol, Socket, Type};

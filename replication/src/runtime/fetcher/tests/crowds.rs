@@ -191,6 +191,7 @@ fn records(records: Bytes) -> FetchedRecords {
         log_start_offset: 0,
         diverging_epoch: None,
         records,
+        removals: None,
     }
 }
 

@@ -15,7 +15,7 @@ fn write(fixture: &Fixture, batches: &[(i64, i32, usize)]) {
         let records = batch(*base_offset, *epoch, *records);
         let appended = fixture
             .partition
-            .append_as_follower(sent, &records, 0, 0, NOW_MS);
+            .append_as_follower(sent, &records, &[], 0, 0, NOW_MS);
         assert!(appended.is_ok());
     }
 }
@@ -140,6 +140,7 @@ async fn a_high_watermark_beside_a_divergence_is_not_taken() {
             end_offset: 6,
         }),
         records: Bytes::new(),
+        removals: None,
     }));
     pair.answer_next(Err(LeaderError::Other(56)));
     pair.follow(2);
@@ -164,7 +165,7 @@ async fn what_the_leader_has_deleted_goes_before_its_records_are_appended() {
     // A refused append shows what happened before it.
     let mut damaged = batch(8, 3, 1).to_vec();
     *damaged.last_mut().expect("a batch") ^= 1;
-    let appended = partition.append_as_follower(sent, &damaged.into(), 9, 8, NOW_MS);
+    let appended = partition.append_as_follower(sent, &damaged.into(), &[], 9, 8, NOW_MS);
     assert!(appended.is_err());
     assert_eq!(partition.log().log_start_offset(), 8);
 }
@@ -182,6 +183,7 @@ async fn batches_behind_a_gap_wait_until_the_leader_has_told_where_their_epochs_
             log_start_offset: 0,
             diverging_epoch: None,
             records: batch(12, 3, 3),
+            removals: None,
         }));
     };
     // The leader does not know yet that it leads, so it tells no epoch's end.

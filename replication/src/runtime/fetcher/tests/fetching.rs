@@ -165,6 +165,7 @@ async fn damaged_records_are_fetched_again() {
         log_start_offset: 0,
         diverging_epoch: None,
         records: damaged.into(),
+        removals: None,
     }));
     pair.follow(1);
     pair.catch_up().await;
@@ -184,6 +185,7 @@ async fn records_that_do_not_fit_fail_the_partition_until_the_next_epoch() {
         log_start_offset: 0,
         diverging_epoch: None,
         records: batch(1, 1, 2),
+        removals: None,
     }));
     pair.until(|| pair.fetchers.summary().failed_partitions == 1)
         .await;

@@ -81,9 +81,14 @@ async fn a_read_without_records_looks_up_no_aborted_transactions() {
         (marker, AppendOrigin::Coordinator),
     ] {
         let batch = batch.build().expect("a batch");
-        (fixture
-            .partition
-            .append_as_leader(&batch, Acks::Leader, origin, NOW_MS))
+        (fixture.partition.append_as_leader(
+            &batch,
+            AppendOptions {
+                origin,
+                ..AppendOptions::new(Acks::Leader)
+            },
+            NOW_MS,
+        ))
         .expect("appended");
     }
     let aborted = |max_bytes| {

@@ -45,6 +45,7 @@ fn follower(high_watermark: i64, log_start: i64) -> Fixture {
     let appended = partition.append_as_follower(
         state.position(),
         &records,
+        &[],
         high_watermark,
         log_start,
         NOW_MS,
@@ -188,7 +189,7 @@ async fn a_follower_without_a_session_serves_consumers_only_while_its_leader_ans
         ..read_request(0)
     };
     assert!(fixture.partition.read(request, "").is_ok());
-    fixture.context.set_session_end(clock::now());
+    fixture.context.set_session(clock::now(), 9000);
     let refused = fixture.partition.read(request, "");
     assert!(matches!(refused, Err(PartitionError::NotLeader { .. })));
 

@@ -4,24 +4,14 @@ use std::pin::pin;
 use std::sync::atomic::Ordering::SeqCst;
 use std::task::{Context, Waker};
 
-use highwater_storage::record_batch::Effort;
-use highwater_storage::{AppendOrigin, TxnCheck};
 use test_clock::{finish, until};
 
 use super::*;
 use crate::runtime::commit_wait::CommitWait;
 
-/// Appends a record as the handler of Produce does.
 fn produce(fixture: &Fixture, acks: Acks) -> CommitWait {
-    let (partition, mut wait) = (&fixture.partition, None);
-    let (records, origin) = (batch(0, -1, 1), AppendOrigin::Client);
-    let validated = (partition.log()).validate(&records, origin, NOW_MS, Effort::Unlimited);
-    let batches = Vec::from_iter(validated.unwrap());
-    let mut keep = |appended: Appended| wait = appended.commit;
-    let appended =
-        partition.append_validated(Ok(&batches), acks, TxnCheck::None, NOW_MS, &mut keep);
-    appended.unwrap();
-    wait.expect("it waits for its flush")
+    let appended = fixture.append(1, acks).unwrap();
+    appended.commit.expect("it waits for its flush")
 }
 
 fn is_waiting(wait: &CommitWait) -> bool {
@@ -136,7 +126,7 @@ fn without_a_runtime_the_append_itself_flushes() {
     let fixture = leading(&[B1]);
     let (disk, _entered) = fixture.flush_on_gated_disk();
     for acks in [Acks::Leader, Acks::All] {
-        assert!(fixture.append(1, acks).unwrap().commit.is_none());
+        assert!(!is_waiting(&produce(&fixture, acks)));
     }
     assert_eq!((fixture.high_watermark(), disk.syncs.load(SeqCst)), (3, 2));
 }
@@ -164,7 +154,7 @@ async fn a_turn_commits_what_something_else_has_flushed() {
 async fn a_flush_that_leaves_the_log_online_fails_those_who_wait_and_is_tried_again() {
     let fixture = Fixture::leading(1, &[B1]);
     let (disk, _entered) = fixture.flush_on_gated_disk();
-    fixture.append(1, Acks::None).unwrap();
+    outcome(&produce(&fixture, Acks::All)).await.unwrap();
     let obstacle = (fixture.partition.log().dir()).join("leader-epoch-checkpoint.tmp");
     let log = fixture.partition.log();
     fixture.become_as(leadership(Some(B1), 2, 2, &[B1]));

@@ -34,6 +34,7 @@ fn append(
     fixture.partition.append_as_follower(
         position,
         records,
+        &[],
         high_watermark,
         log_start_offset,
         NOW_MS,

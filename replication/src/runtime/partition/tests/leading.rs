@@ -315,13 +315,12 @@ fn the_latest_offset_is_not_available_until_the_new_leader_knows_what_is_committ
 fn a_coordinator_appends_in_its_own_epoch_only() {
     let fixture = Fixture::leading(1, &[B1]);
     let append = |epoch| {
-        fixture.partition.append_as_leader_in(
-            LeaderEpoch(epoch),
-            &batch(0, -1, 1),
-            Acks::All,
-            highwater_storage::AppendOrigin::Coordinator,
-            NOW_MS,
-        )
+        let options = AppendOptions {
+            origin: highwater_storage::AppendOrigin::Coordinator,
+            leader_epoch: Some(LeaderEpoch(epoch)),
+            ..AppendOptions::new(Acks::All)
+        };
+        (fixture.partition).append_as_leader(&batch(0, -1, 1), options, NOW_MS)
     };
     assert!(append(1).is_ok());
     assert!(matches!(append(0), Err(PartitionError::Fenced(_))));
@@ -331,8 +330,17 @@ fn a_coordinator_appends_in_its_own_epoch_only() {
 #[test]
 fn a_leader_whose_session_has_expired_answers_for_nothing_alone() {
     let fixture = Fixture::leading(1, ALL);
+    // Its followers are not lost yet, but were heard too long ago to confirm it.
+    for follower in [B2, B3] {
+        let read = FollowerRead {
+            answered_ms: Some(-60_000),
+            ..follower_read(follower, 0, true)
+        };
+        let served = fixture.partition.read_for_follower(read_request(0), read);
+        served.expect("served");
+    }
     let now = tokio::time::Instant::now();
-    fixture.context.set_session_end(now);
+    fixture.context.set_session(now, 600_000);
     for acks in [Acks::None, Acks::Leader] {
         assert!(matches!(
             fixture.append(1, acks),
@@ -356,7 +364,7 @@ fn a_leader_whose_session_has_expired_answers_for_nothing_alone() {
     assert!(appended.commit.is_some(), "not by itself");
     fixture
         .context
-        .set_session_end(now + Duration::from_secs(600));
+        .set_session(now + Duration::from_secs(600), 600_000);
     assert!(fixture.append(1, Acks::Leader).is_ok());
 
     // Nobody else can lead what has one replica.
@@ -365,7 +373,7 @@ fn a_leader_whose_session_has_expired_answers_for_nothing_alone() {
         replicas: vec![B1],
         ..leadership(Some(B1), 1, 1, &[B1])
     });
-    fixture.context.set_session_end(now);
+    fixture.context.set_session(now, 600_000);
     assert!(fixture.append(1, Acks::Leader).is_ok());
     assert!(latest(&fixture).is_ok());
 }

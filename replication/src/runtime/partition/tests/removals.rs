@@ -116,13 +116,13 @@ impl Trio {
             log_start_offset: 0,
             diverging_epoch: None,
             records: read.unwrap().records,
+            removals: Some(told.unwrap()),
         };
-        let preparation = follower
-            .on_leader_removals(sent, &answer, told.unwrap(), |_, _| self.is_short_of_space);
+        let preparation = follower.on_leader_removals(sent, &answer, |_, _| self.is_short_of_space);
         assert!(preparation.is_none_or(|it| follower.prepare(sent, it).unwrap()));
         if preparation.is_none_or(|it| it.keeps_answer()) {
             follower
-                .append_as_follower(sent, &answer.records, answer.high_watermark, 0, NOW_MS)
+                .append_as_follower(sent, &answer.records, &[], answer.high_watermark, 0, NOW_MS)
                 .unwrap();
         }
         fetch_offset < log.log_end_offset()

@@ -14,7 +14,7 @@ impl Cluster {
         let delta = self.0.unheard.lock().remove(&B1).expect("a change");
         let image = Arc::clone(&self.0.image.lock());
         let replicas = self.replicas(B1);
-        replicas.apply_until(&image, &delta, clock::now_ms(), Some(clock::now()));
+        replicas.apply(&image, &delta, clock::now_ms(), Some(clock::now()));
     }
 
     /// The folders of the first broker that begin with the name of the big topic, without deleted ones.

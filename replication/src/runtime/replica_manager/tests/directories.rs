@@ -145,8 +145,8 @@ async fn a_broker_asks_to_be_fenced_for_as_long_as_an_append_hangs() {
     let (host, partition) = (Arc::clone(&disk), cluster.partition(B1));
     let append = std::thread::spawn(move || {
         let _entered = highwater_host::enter(host);
-        let (records, origin) = (batch(0, -1, 1), AppendOrigin::Client);
-        drop(partition.append_as_leader(&records, Acks::All, origin, clock::now_ms()));
+        let records = batch(0, -1, 1);
+        drop(partition.append_as_leader(&records, AppendOptions::new(Acks::All), clock::now_ms()));
     });
     wait::until("the write begins", || disk.0.load(SeqCst));
     // Neither may wait for the partition's lock.
@@ -176,8 +176,9 @@ async fn sending_a_large_answer_is_a_call_in_the_directory_of_its_log() {
     let cluster = Cluster::start();
     cluster.create_topic(&[B1]);
     let partition = cluster.partition(B1);
-    let (records, origin) = (batch(0, -1, 10_000), AppendOrigin::Client);
-    let appended = partition.append_as_leader(&records, Acks::Leader, origin, clock::now_ms());
+    let records = batch(0, -1, 10_000);
+    let appended =
+        partition.append_as_leader(&records, AppendOptions::new(Acks::Leader), clock::now_ms());
     appended.unwrap();
     let records = cluster.log(B1).2;
     let slices = [b"header".as_slice(), &records].map(std::io::IoSlice::new);
@@ -283,7 +284,8 @@ impl Disks {
             (ids.into_iter()).filter(|(path, _)| names.iter().any(|name| self.path(name) == *path));
         let ids = in_use.map(|(path, id)| (path, Uuid::from_u128(id)));
         replicas.set_directory_ids(ids.collect());
-        replicas.load(&Arc::new(image), clock::now_ms());
+        let image = Arc::new(image);
+        replicas.load(&image, &image, clock::now_ms());
         replicas
     }
 
@@ -410,7 +412,7 @@ fn deleting_a_topic_deletes_a_log_that_could_not_be_opened() {
     let removal = RemoveTopicRecord { topic_id: id.0 };
     let applied = replicas.context().image().apply(&[removal.into()], 5, 1);
     let (image, delta) = applied.expect("it fits");
-    replicas.apply(&Arc::new(image), &delta, 0);
+    replicas.apply(&Arc::new(image), &delta, 0, None);
     assert!(!disks.has("a", |name| name == "t-0"));
     assert!(replicas.logs().offline_partitions().is_empty());
 }
@@ -562,7 +564,7 @@ fn the_log_of_a_deleted_topic_is_only_set_aside_if_its_topic_id_cannot_be_read()
         let (stored, _) = image(&[]).apply(&records, 4, 1).expect("they fit");
         let logs = Arc::new(disks.open(&["a"]));
         let replicas = ReplicaManager::new(B1, logs, LogDefaults::default());
-        replicas.load_since(&stored, &image(&[]), clock::now_ms());
+        replicas.load(&stored, &image(&[]), clock::now_ms());
         assert!(disks.has("a", |name| name.ends_with(suffix)), "{suffix}");
     }
 }

@@ -1,6 +1,7 @@
 //! How the brokers of a test reach each other and the controller: by calling functions.
 
 use super::*;
+use crate::cluster::deletions::Deletion;
 use crate::runtime::testing::ToldFetches;
 
 /// The way from one broker to all others.
@@ -22,6 +23,13 @@ impl LeaderEndpointFactory for Way {
 }
 
 impl AlterPartitionChannel for Way {
+    fn record_deletions(
+        &self,
+        _: Vec<((TopicId, i32), Deletion)>,
+    ) -> BoxFuture<'_, Result<Option<Vec<bool>>, AlterPartitionChannelError>> {
+        Box::pin(async { Ok(None) })
+    }
+
     fn alter_partitions(
         &self,
         partitions: Vec<AlterPartition>,
@@ -132,8 +140,10 @@ impl Link {
                     broker_epoch: request.broker_epoch,
                     fetch_offset,
                     log_start_offset: wanted.log_start_offset,
+                    can_append: true,
                 },
                 is_first_look,
+                answered_ms: None,
             },
         );
         let read = read.map_err(|error| match error {
@@ -151,6 +161,7 @@ impl Link {
                 .diverging_epoch
                 .map(|(epoch, end_offset)| EpochEnd { epoch, end_offset }),
             records: read.records.map_or_else(Bytes::new, |read| read.records),
+            removals: read.removals,
         })
     }
 
@@ -248,6 +259,10 @@ impl LeaderEndpoint for Link {
                 Ok(found.map(|(epoch, end_offset)| EpochEnd { epoch, end_offset }))
             }))
         })
+    }
+
+    fn hurry(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
     }
 
     fn disconnect(&self) {}

@@ -268,12 +268,13 @@ fn a_fetch_that_was_checked_in_another_epoch_changes_nothing() {
         broker_epoch: BrokerEpoch(30),
         fetch_offset: 5,
         log_start_offset: 0,
+        can_append: true,
     };
     let log = leading.log;
     let refused = with_moment!(leading, |moment| {
         leading
             .state
-            .on_follower_fetch(&fetch, LeaderEpoch(1), 5, log, &moment)
+            .on_fetch(&fetch, FetchRead::first(LeaderEpoch(1), 5), log, &moment)
     });
     assert_eq!(
         refused,
@@ -347,24 +348,50 @@ fn a_follower_that_cannot_append_leaves_at_once_and_stays_out() {
     let mut leading = Leading::new(ALL, 3, offsets(0, 0));
     leading.fetch(B3, 0);
     leading.append(10);
-    let log = leading.log;
-    let effects = with_moment!(leading, |moment| leading
-        .state
-        .on_blocked_follower(B3, log, &moment));
-    let proposal = effects.proposal.expect("B3 leaves");
+    let proposal = leading.fetch_short_of_room(0, false).expect("B3 leaves");
     assert_eq!(members(&proposal).len(), 2);
     assert_eq!(leading.state.isr().leaving(), [B3]);
     let _ = leading.told(1, 2, &[B1, B2]);
-    let fetch = FollowerFetch {
-        replica: B3,
-        broker_epoch: BrokerEpoch(30),
-        fetch_offset: 0,
-        log_start_offset: 0,
-    };
-    for may_join in [false, true] {
-        let effects = with_moment!(leading, |moment| {
-            (leading.state).on_fetch(&fetch, may_join, LeaderEpoch(1), 10, log, &moment)
+    for can_append in [false, true] {
+        let proposal = leading.fetch_short_of_room(0, can_append);
+        assert_eq!(proposal.is_some(), can_append);
+    }
+}
+
+#[test]
+fn a_follower_on_a_full_disk_stays_out_for_a_while_but_not_beyond_the_leadership() {
+    for (waited_ms, leader_epoch, joins) in [
+        (LAG_MAX_MS - 1, 1, false),
+        (LAG_MAX_MS, 1, true),
+        (0, 2, false),
+        (0, 3, true),
+    ] {
+        let mut leading = Leading::new(&[B1, B2], 2, offsets(0, 10));
+        assert_eq!(leading.fetch_short_of_room(0, false), None);
+        leading.now_ms += waited_ms;
+        let _ = leading.told(leader_epoch, 2, &[B1, B2]);
+        let proposal = leading.fetch_short_of_room(10, true);
+        assert_eq!(proposal.is_some(), joins, "{waited_ms} {leader_epoch}");
+    }
+}
+
+impl Leading {
+    /// A fetch of broker 3, whose disk is full.
+    fn fetch_short_of_room(&mut self, fetch_offset: i64, can_append: bool) -> Option<IsrProposal> {
+        let fetch = FollowerFetch {
+            replica: B3,
+            broker_epoch: BrokerEpoch(30),
+            fetch_offset,
+            log_start_offset: 0,
+            can_append,
+        };
+        let read = FetchRead {
+            is_short_of_room: true,
+            ..FetchRead::first(self.state.leader_epoch(), self.log.log_end_offset)
+        };
+        let effects = with_moment!(self, |moment| {
+            self.state.on_fetch(&fetch, read, self.log, &moment)
         });
-        assert_eq!(effects.expect("noted").proposal.is_some(), may_join);
+        effects.expect("noted").proposal
     }
 }

@@ -65,11 +65,6 @@ impl Membership {
             // It is unfenced already; its first heartbeat must not ask for the opposite.
             lifecycle.set_ready_to_unfence();
         }
-        let session_timeout_ms = config.broker_session_timeout_ms.into();
-        broker
-            .replicas
-            .context()
-            .enable_confirmations(session_timeout_ms);
         let mut tasks = JoinSet::new();
         tasks.spawn(task::boxed(publish_broker_epoch(Arc::clone(broker))));
         tasks.spawn(task::boxed(watch_session(

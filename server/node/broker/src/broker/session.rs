@@ -36,11 +36,12 @@ pub(super) async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLife
 /// `is_cut_off` whether any leader is.
 async fn report_end(broker: &Broker, lifecycle: &BrokerLifecycle, is_cut_off: watch::Sender<bool>) {
     let mut session_end = lifecycle.session_end();
+    let timeout_ms = broker.config.current().broker_session_timeout_ms.into();
     let mut was_expired = false;
     loop {
         let now = clock::now();
         let end = session_end.borrow_and_update().unwrap_or(now);
-        broker.replicas.context().set_session_end(end);
+        broker.replicas.context().set_session(end, timeout_ms);
         let is_expired = end <= now;
         let cut_off = if is_expired {
             broker.replicas.wake_cut_off_leaders()

@@ -203,7 +203,7 @@ impl RunningBroker {
         broker.enter(Stage::Recovering);
         broker.authorizer.on_metadata_loaded();
         warn_of_outranked_settings(&broker.config, &image);
-        broker.replicas.load_since(stored, &image, now_ms());
+        broker.replicas.load(stored, &image, now_ms());
         broker.share_coordinator.on_start(&image, id);
         broker.groups.on_start(&image, id);
         broker.transactions.on_start(&image, id);

@@ -278,7 +278,7 @@ pub(super) fn broker_subscribers(
     vec![
         Box::new(move |image, delta| {
             let deadline = clock::now() + MAX_WORK_ON_LOGS;
-            replicas.apply_until(image, delta, now_ms(), Some(deadline));
+            replicas.apply(image, delta, now_ms(), Some(deadline));
         }),
         // Before the groups, which may at once ask it for the state of a new partition.
         Box::new(move |image, delta| share.on_metadata(image, delta, id)),

@@ -16,8 +16,8 @@ use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::runtime::BoxFuture;
 use highwater_replication::runtime::leader_endpoint::{
-    FetchRequest, FetchResponse, FetchedRemovals, LeaderEndpoint, LeaderEndpointError,
-    LeaderEndpointFactory, ReplicaOffset, TopicIdPartition,
+    FetchRequest, FetchResponse, LeaderEndpoint, LeaderEndpointError, LeaderEndpointFactory,
+    ReplicaOffset, TopicIdPartition,
 };
 use highwater_replication::state::follower::LeaderError;
 use highwater_replication::state::truncation::EpochEnd;
@@ -151,13 +151,6 @@ impl LeaderEndpoint for PeerEndpoint {
         &self,
         request: FetchRequest,
     ) -> BoxFuture<'_, Result<FetchResponse, LeaderEndpointError>> {
-        Box::pin(async { Ok(self.fetch_with_removals(request).await?.0) })
-    }
-
-    fn fetch_with_removals(
-        &self,
-        request: FetchRequest,
-    ) -> BoxFuture<'_, Result<(FetchResponse, FetchedRemovals), LeaderEndpointError>> {
         Box::pin(async move {
             let client = self.link.client()?;
             let fetched = client
@@ -172,8 +165,7 @@ impl LeaderEndpoint for PeerEndpoint {
             if response::is_unauthorized(&fetched) {
                 highwater_client::log_missing_right(client.address(), "a follower's Fetch");
             }
-            let removals = response::removals(&fetched)?;
-            Ok((response::fetch(fetched)?, removals))
+            response::fetch(fetched)
         })
     }
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use highwater_replication::runtime::leader_endpoint::{
-    FetchResponse, FetchedPartition, FetchedRecords, FetchedRemovals, LeaderEndpointError,
-    ReplicaOffset, TopicIdPartition,
+    FetchResponse, FetchedPartition, FetchedRecords, LeaderEndpointError, ReplicaOffset,
+    TopicIdPartition,
 };
 use highwater_replication::state::follower::LeaderError;
 use highwater_replication::state::removals::LeaderRemovals;
@@ -59,20 +59,12 @@ pub(super) fn is_unauthorized(response: &messages::FetchResponse) -> bool {
 
 /// What the leader says about the tombstones and markers that it has removed. Its records are of no use if that cannot
 /// be read.
-pub(super) fn removals(
-    response: &messages::FetchResponse,
-) -> Result<FetchedRemovals, LeaderEndpointError> {
-    let mut all = FetchedRemovals::new();
-    for topic in &response.responses {
-        for partition in &topic.partitions {
-            if let Some(value) = partition.unknown_tagged_fields.get(&REMOVALS_TAG) {
-                let corrupt = LeaderEndpointError::Refused(ResponseError::CorruptMessage.code());
-                let key = (TopicId(topic.topic_id), partition.partition_index);
-                all.insert(key, LeaderRemovals::decode(value).ok_or(corrupt)?);
-            }
-        }
-    }
-    Ok(all)
+fn removals(partition: &PartitionData) -> Result<Option<LeaderRemovals>, LeaderEndpointError> {
+    let corrupt = || LeaderEndpointError::Refused(ResponseError::CorruptMessage.code());
+    let value = partition.unknown_tagged_fields.get(&REMOVALS_TAG);
+    value
+        .map(|it| LeaderRemovals::decode(it).ok_or_else(corrupt))
+        .transpose()
 }
 
 pub(super) fn fetch(
@@ -83,19 +75,25 @@ pub(super) fn fetch(
     let partitions = topics.flat_map(|topic| {
         let topic_id = TopicId(topic.topic_id);
         let partitions = topic.partitions.into_iter();
-        partitions.map(move |partition| FetchedPartition {
-            topic_id,
-            partition: partition.partition_index,
-            answer: fetched(partition),
+        partitions.map(move |partition| {
+            let removals = removals(&partition)?;
+            Ok(FetchedPartition {
+                topic_id,
+                partition: partition.partition_index,
+                answer: fetched(partition, removals),
+            })
         })
     });
     Ok(FetchResponse {
         session_id: response.session_id,
-        partitions: partitions.collect(),
+        partitions: partitions.collect::<Result<_, _>>()?,
     })
 }
 
-fn fetched(partition: PartitionData) -> Result<FetchedRecords, LeaderError> {
+fn fetched(
+    partition: PartitionData,
+    removals: Option<LeaderRemovals>,
+) -> Result<FetchedRecords, LeaderError> {
     if let Some(error) = refusal(partition.error_code) {
         return Err(error);
     }
@@ -109,6 +107,7 @@ fn fetched(partition: PartitionData) -> Result<FetchedRecords, LeaderError> {
             end_offset: diverging.end_offset,
         }),
         records: partition.records.unwrap_or_default(),
+        removals,
     })
 }
 

@@ -202,6 +202,7 @@ async fn a_fetch_says_who_asks_and_reports_each_answer() {
         log_start_offset: 1,
         diverging_epoch: None,
         records: Bytes::from_static(b"batches"),
+        removals: None,
     };
     assert_eq!(answers[0], (1, 0, Ok(fetched)));
     let diverging = answers[1].2.clone().unwrap().diverging_epoch;

@@ -259,7 +259,8 @@ async fn a_broker_whose_disk_has_hung_stays_fenced_until_it_has_applied_that() {
         until("three more heartbeats", || heartbeats() >= wanted).await;
         lifecycle.session_end().borrow().is_some()
     };
-    replicas.load(&leading(EPOCH, false), 0);
+    let image = leading(EPOCH, false);
+    replicas.load(&image, &image, 0);
     tokio::spawn(Arc::clone(lifecycle).report_log_ends(Arc::clone(&replicas)));
     lifecycle.set_ready_to_unfence();
     publish(leading(EPOCH, false));

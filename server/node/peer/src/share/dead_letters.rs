@@ -14,10 +14,11 @@ use highwater_host::{clock, task};
 use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::image::DEAD_LETTER_TOPIC_KEY;
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
+use highwater_replication::runtime::partition::AppendOptions;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_replication::runtime::topic_settings::topic_settings;
 use highwater_replication::state::commit::Acks;
-use highwater_storage::{AppendOrigin, TopicPartition};
+use highwater_storage::TopicPartition;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
@@ -262,7 +263,7 @@ impl DeadLetterWriter {
         let hosted = hosted.map_err(|error| error.error_code())?;
         // The topic may have the batch compressed.
         let appended = task::spawn_blocking(move || {
-            hosted.append_as_leader(&batch, Acks::All, AppendOrigin::Client, clock::now_ms())
+            hosted.append_as_leader(&batch, AppendOptions::new(Acks::All), clock::now_ms())
         });
         let appended = appended.await.or(Err(ResponseError::UnknownServerError))?;
         match appended.map_err(|error| error.error_code())?.commit {

@@ -10,7 +10,7 @@ use highwater_host::clock;
 use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::runtime::error::PartitionError;
-use highwater_replication::runtime::partition::{Partition, RoleView};
+use highwater_replication::runtime::partition::{AppendOptions, Partition, RoleView};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
@@ -306,10 +306,12 @@ fn append(
     let batch = RecordBatchBuilder::end_transaction(record, producer.id, producer.epoch, now_ms)
         .build()
         .map_err(|error| AppendError::CorruptMessage(error.to_string()))?;
-    let check = TxnCheck::for_marker(marker.transaction_version);
-    // Not bound by `max.message.bytes`, which may admit a record and not the marker that has to follow it.
-    let origin = AppendOrigin::Controller;
-    let appended =
-        partition.append_transactional(None, &batch, Acks::All, origin, check, now_ms)?;
+    let options = AppendOptions {
+        // Not bound by `max.message.bytes`, which may admit a record and not the marker that has to follow it.
+        origin: AppendOrigin::Controller,
+        check: TxnCheck::for_marker(marker.transaction_version),
+        ..AppendOptions::new(Acks::All)
+    };
+    let appended = partition.append_as_leader(&batch, options, now_ms)?;
     Ok(appended.commit)
 }

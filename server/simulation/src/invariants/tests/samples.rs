@@ -41,6 +41,7 @@ pub(super) fn follower(epochs: &[i32], high_watermark: i64) -> ReplicaSample {
         partition_epoch: PartitionEpoch(0),
         replicas: vec![BrokerId(1), BrokerId(2)],
         isr: vec![BrokerId(1)],
+        uncounted: Vec::new(),
     };
     let end_offset = epochs.len() as i64;
     ReplicaSample {

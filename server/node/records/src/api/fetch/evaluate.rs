@@ -8,7 +8,6 @@ use highwater_host::clock;
 use highwater_host::system::MIN_SENDFILE_BYTES;
 use highwater_replication::runtime::partition::{FollowerRead, Partition};
 use highwater_replication::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
-use highwater_replication::state::removals::LeaderRemovals;
 use highwater_replication::state::replica_progress::FollowerFetch;
 use highwater_storage::{BrokerEpoch, BrokerId};
 use kafka_protocol::ResponseError;
@@ -82,8 +81,6 @@ pub(super) struct Entry {
     /// The partition, if this broker hosts it and the reader may see it.
     pub partition: Option<Arc<Partition>>,
     pub outcome: Result<PartitionRead, ReadFailure>,
-    /// For a follower of a compacted log.
-    pub removals: Option<LeaderRemovals>,
     /// Whether the partition has more to read, but earlier ones had left less room than its own limit. It then keeps
     /// its place in the session, or it could get only such remainders for ever.
     is_cut_short: bool,
@@ -327,14 +324,10 @@ pub(super) fn evaluate(
         let end_offset = (found.as_ref().ok())
             .filter(|_| limits.min_bytes > 1 || max_bytes < own_limit)
             .map(|partition| partition.upper_bound(reader.isolation));
-        let (partition, (outcome, removals)) = match found {
-            Err(failure) => (None, (Err(failure), None)),
+        let (partition, outcome) = match found {
+            Err(failure) => (None, Err(failure)),
             Ok(partition) => {
-                let read = || read(part, &partition, reader, target, request, pass);
-                let outcome = match reader.follower {
-                    Some(_) => partition.with_removals(read),
-                    None => (read(), None),
-                };
+                let outcome = read(part, &partition, reader, target, request, pass);
                 (Some(partition), outcome)
             }
         };
@@ -346,7 +339,6 @@ pub(super) fn evaluate(
             fetch_offset: target.fetch_offset,
             partition,
             outcome,
-            removals,
             is_cut_short,
         });
         if let Some(end_offset) = end_offset {
@@ -376,13 +368,14 @@ fn read(
                 broker_epoch,
                 fetch_offset: target.fetch_offset,
                 log_start_offset: target.log_start_offset,
+                can_append: !reader.reports_blocked || target.max_bytes != 0,
             };
             let follower = FollowerRead {
                 fetch,
                 is_first_look: pass == Pass::First,
+                answered_ms: reader.answered_ms,
             };
-            let can_append = !reader.reports_blocked || target.max_bytes != 0;
-            partition.serve_follower(request, follower, can_append, reader.answered_ms)
+            partition.read_for_follower(request, follower)
         }
     };
     read.map_err(|error| {

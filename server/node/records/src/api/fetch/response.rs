@@ -134,8 +134,9 @@ fn partition_data(part: &RecordsPart, ctx: &RequestContext, entry: Entry) -> Par
     let data = PartitionData::default().with_partition_index(entry.key.partition);
     match entry.outcome {
         Ok(read) => {
+            let removals = read.removals;
             let mut data = filled(ctx, data, read);
-            if let Some(removals) = entry.removals.filter(|_| ctx.api_version >= FLEXIBLE_FROM) {
+            if let Some(removals) = removals.filter(|_| ctx.api_version >= FLEXIBLE_FROM) {
                 data.unknown_tagged_fields
                     .insert(REMOVALS_TAG, removals.encode().into());
             }

@@ -10,7 +10,8 @@ use highwater_diagnosis::text::clip;
 use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::commit_wait::CommitWait;
-use highwater_replication::runtime::partition::{Appended, Partition};
+use highwater_replication::runtime::error::PartitionError;
+use highwater_replication::runtime::partition::{AppendOptions, Appended, Partition};
 use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{
     EXPENSIVE_COST, EXTREME_COST, Effort, ValidatedBatch, inflating_cost,
@@ -252,14 +253,21 @@ impl Appending {
     ) {
         for Validated(admitted, batch) in std::mem::take(&mut self.validated) {
             let partition = &admitted.partition;
-            let outcome = batch
-                .map_err(Into::into)
-                .and_then(|batch| {
-                    partition.append_if(condition, &batch, admitted.check, clock::now_ms())
-                })
-                .map_err(|error| Refusal::of_append(part, partition, error))
-                .and_then(|appended| appended.ok_or(CONFLICT.into()));
-            self.settle(part, ctx, admitted.entry, outcome);
+            let options = AppendOptions {
+                check: admitted.check,
+                condition: Some(*condition),
+                ..AppendOptions::new(Acks::All)
+            };
+            let mut settle = |outcome| self.settle(part, ctx, admitted.entry, outcome);
+            let appended = batch.map_err(Into::into).and_then(|batch| {
+                let mut on_appended = |appended| settle(Ok(appended));
+                partition.append_validated(Ok(&[batch]), options, clock::now_ms(), &mut on_appended)
+            });
+            match appended {
+                Ok(()) => {}
+                Err(PartitionError::ConditionNotMet) => settle(Err(CONFLICT.into())),
+                Err(error) => settle(Err(Refusal::of_append(part, partition, error))),
+            }
         }
     }
 
@@ -410,9 +418,13 @@ pub(super) fn append_together(
                 ctx.on_written(&partition.topic_partition().topic, records);
                 settle(Ok(appended));
             };
+            let options = AppendOptions {
+                check: first.check,
+                ..AppendOptions::new(first.acks)
+            };
             let appended = turn.and_then(|()| {
                 partition
-                    .append_validated(batches, first.acks, first.check, now_ms, &mut on_appended)
+                    .append_validated(batches, options, now_ms, &mut on_appended)
                     .map_err(|error| Refusal::of_append(part, partition, error))
             });
             if let Err(refusal) = appended {

@@ -1,0 +1,98 @@
+//! What a leader learns from the fetches of its followers.
+
+use highwater_storage::BrokerId;
+
+use super::{FetchRead, FollowerFetchRefusal, LeaderEffects, LeaderState};
+use crate::state::leadership::{LogOffsets, Moment};
+use crate::state::replica_progress::{FollowerFetch, ReplicaProgress};
+use crate::state::room::can_do_without_follower;
+
+impl LeaderState {
+    /// Records a follower's fetch as an acknowledgement of everything below its fetch offset, unless
+    /// its log diverges or the fetch was read before. That may advance the high watermark, or
+    /// propose the follower for the ISR.
+    ///
+    /// A follower that lacks records and cannot append them is proposed for removal now, and not
+    /// after `replica.lag.time.max.ms`. While another proposal is pending, that is left to its next
+    /// fetch.
+    ///
+    /// # Errors
+    /// When the leader epoch has changed since the read, when the fetcher is not a replica, or when
+    /// it would acknowledge records with a stale broker epoch. Nothing has changed then.
+    pub fn on_fetch(
+        &mut self,
+        fetch: &FollowerFetch,
+        read: FetchRead,
+        log: LogOffsets,
+        moment: &Moment<'_>,
+    ) -> Result<LeaderEffects, FollowerFetchRefusal> {
+        if read.checked_in != self.leader_epoch {
+            return Err(FollowerFetchRefusal::AnotherLeaderEpoch {
+                checked: read.checked_in,
+                current: self.leader_epoch,
+            });
+        }
+        let (replica, is_blocked) = (fetch.replica, read.is_blocked(fetch));
+        if !read.acknowledges() && !is_blocked {
+            return Ok(LeaderEffects::default());
+        }
+        let registration = moment.brokers.standing(replica);
+        let is_member = self.isr.is_maximal_member(replica);
+        let known = self
+            .follower_mut(replica)
+            .ok_or(FollowerFetchRefusal::NotAReplica(replica))?;
+        // Outside the ISR, neither an earlier run of the broker counts as caught up, nor one that is fenced or stopping.
+        let forget_if_ineligible = |progress: &mut ReplicaProgress| {
+            if !is_member && !progress.is_isr_eligible(registration) {
+                progress.forget_times();
+            }
+        };
+        let (mut progress, mut moved) = (*known, false);
+        if read.acknowledges() {
+            forget_if_ineligible(&mut progress);
+            moved = progress.on_fetch(fetch, read.log_end_offset, moment.now_ms, registration)?;
+            forget_if_ineligible(&mut progress);
+        }
+        *known = progress;
+        if is_blocked {
+            (known.last_caught_up_ms, known.last_blocked_ms) = (None, Some(moment.now_ms));
+            return Ok(self.shrink_isr(|_, broker| broker == replica, log, moment));
+        }
+        let proposal = if read.is_short_of_room && self.waits_for_room(&progress, moment) {
+            None
+        } else {
+            self.maybe_expand_isr(replica, log, moment)
+        };
+        let isr_changed = proposal.is_some();
+        let high_watermark = if moved || isr_changed {
+            self.next_high_watermark(log, moment)
+        } else {
+            None
+        };
+        Ok(LeaderEffects {
+            high_watermark,
+            proposal,
+            isr_changed,
+            ..LeaderEffects::default()
+        })
+    }
+
+    /// Whether a follower that is short of room stays out of the ISR although it has caught up. Its disk has stopped it
+    /// within `replica.lag.time.max.ms`, so it would soon leave again. It joins if the ISR needs it.
+    fn waits_for_room(&self, progress: &ReplicaProgress, moment: &Moment<'_>) -> bool {
+        progress.last_blocked_ms > Some(moment.now_ms - moment.replica_lag_time_max_ms)
+            && can_do_without_follower(self.isr.committed().len(), self.effective_min_isr())
+    }
+
+    /// Counts an ISR member as caught up at `fetched_ms`, when it sent an incremental fetch that
+    /// left this partition out because it had all records. Without this, a follower of an idle
+    /// partition would look as if it had stopped fetching.
+    pub(crate) fn on_idle_fetch(&mut self, follower: BrokerId, fetched_ms: i64) {
+        if self.isr.committed().contains(&follower)
+            && let Some(progress) = self.follower_mut(follower)
+        {
+            progress.last_fetch_ms = progress.last_fetch_ms.max(Some(fetched_ms));
+            progress.last_caught_up_ms = progress.last_caught_up_ms.max(Some(fetched_ms));
+        }
+    }
+}

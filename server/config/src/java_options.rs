@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use highwater_host::java::SystemProperties;
-use highwater_sasl::{JaasFile, Mechanism, Settings};
+use highwater_security::sasl::{JaasFile, Mechanism, Settings};
 
 use crate::properties::read_properties_file;
 use crate::providers::CONFIG_PROVIDERS;

@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_sasl::Mechanism;
+use highwater_security::sasl::Mechanism;
 use highwater_types::log_config::TOPIC_CONFIG_KEYS;
 
 use crate::dynamic::DynamicScope;

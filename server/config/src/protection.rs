@@ -7,7 +7,7 @@ mod jaas_names;
 
 use std::path::Path;
 
-use highwater_sasl::Mechanism;
+use highwater_security::sasl::Mechanism;
 use strsim::levenshtein;
 
 use crate::broker_config::BrokerConfig;

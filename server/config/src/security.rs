@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use highwater_sasl::Mechanism;
+use highwater_security::sasl::Mechanism;
 
 use crate::error::ConfigError;
 use crate::keys;

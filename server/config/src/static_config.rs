@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use highwater_host::java::SystemProperties;
-use highwater_sasl::Mechanism;
+use highwater_security::sasl::Mechanism;
 
 use crate::container::{bitnami, in_container};
 use crate::error::ConfigError;

@@ -7,8 +7,8 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use highwater_config::{BrokerConfig, HttpAddress};
 use highwater_host::net::Stream;
-use highwater_http_client::{self as http, Request, StatusCode, header};
-use highwater_tls::{ClientTls, Settings};
+use highwater_security::http_client::{self as http, Request, StatusCode, header};
+use highwater_security::tls::{ClientTls, Settings};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::settings::SettingsArguments;

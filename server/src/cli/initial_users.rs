@@ -3,7 +3,7 @@
 use highwater_config::DynamicConfig;
 use highwater_controller::{InitialCredentials, scram_record};
 
-use highwater_sasl::scram::{MIN_ITERATIONS, ScramCredential, random_salt};
+use highwater_security::sasl::scram::{MIN_ITERATIONS, ScramCredential, random_salt};
 
 /// The SCRAM users that the variables of Bitnami's image give a new cluster. Only controllers store them.
 pub(super) fn initial_users(config: &DynamicConfig) -> InitialCredentials {

@@ -50,7 +50,7 @@ const CLASSES: &[(&str, Class)] = &[
     ("highwater_network", Class::Refusal),
     ("highwater_peer::auto_topics", Class::Other),
     ("highwater_records::api", Class::Other),
-    ("highwater_sasl", Class::Other),
+    ("highwater_security::sasl", Class::Other),
     ("highwater_transactions", Class::Other),
     ("highwater_web", Class::Refusal),
     ("highwater_wire", Class::Other),

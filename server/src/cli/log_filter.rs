@@ -30,7 +30,7 @@ const LOGGERS: &[&str] = &[
     "highwater_records",
     "highwater_registry",
     "highwater_replication",
-    "highwater_sasl",
+    "highwater_security",
     "highwater_share_coordinator",
     "highwater_storage",
     "highwater_transactions",

@@ -116,7 +116,8 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         .chain(crate::streams::tests::keys())
         .collect();
     // Those of TLS and of the mechanisms are handed on.
-    let handed_on = |name: &str| name.starts_with("ssl.") || highwater_sasl::KEYS.contains(&name);
+    let handed_on =
+        |name: &str| name.starts_with("ssl.") || highwater_security::sasl::KEYS.contains(&name);
     for key in keys::all().filter(|key| key.support == Support::Active) {
         assert!(
             read.contains(key.name) || handed_on(key.name),

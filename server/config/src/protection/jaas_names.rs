@@ -2,7 +2,7 @@
 //! on its section `KafkaServer`, and so lets other users in.
 
 use highwater_host::java::SystemProperties;
-use highwater_sasl::JaasFile;
+use highwater_security::sasl::JaasFile;
 use strsim::levenshtein;
 
 use super::{Protection, is_near, mechanism_in};

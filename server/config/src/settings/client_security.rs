@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use highwater_sasl::ClientLogin;
-use highwater_tls::ClientTls;
+use highwater_security::sasl::ClientLogin;
+use highwater_security::tls::ClientTls;
 
 /// How connections to other nodes are secured; by default not at all. Clones share it, and each connection reads it when
 /// it is made.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use highwater_quotas::{QuotaWindows, Window};
+use highwater_security::quotas::{QuotaWindows, Window};
 use highwater_types::replica_selector::ReplicaSelector;
 use highwater_types::settings::{LogManagerSettings, QuotaConfig, ReplicaSettings, UpkeepSettings};
 use kafka_protocol::protocol::StrBytes;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use highwater_quotas::Window;
+use highwater_security::quotas::Window;
 
 /// Whom a listener is for; it decides which APIs are served on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

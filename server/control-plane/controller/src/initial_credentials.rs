@@ -14,7 +14,7 @@ use highwater_replication::cluster::image::METADATA_VERSION_FEATURE;
 use highwater_replication::cluster::records::{SecretBytes, UserScramCredentialRecord};
 use highwater_replication::cluster::scram::{ITERATIONS, ScramMechanism};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
-use highwater_sasl::scram::{Algorithm, ScramCredential, random_salt};
+use highwater_security::sasl::scram::{Algorithm, ScramCredential, random_salt};
 use highwater_storage::StorageError;
 use highwater_storage::record_batch::{BatchError, Batches, RecordReader, verify_crc};
 
@@ -272,7 +272,7 @@ fn base64(text: &str, what: &str) -> Result<Vec<u8>, String> {
 #[cfg(test)]
 mod tests {
     use highwater_replication::cluster::records::FeatureLevelRecord;
-    use highwater_sasl::scram::salted_password;
+    use highwater_security::sasl::scram::salted_password;
 
     use super::*;
 

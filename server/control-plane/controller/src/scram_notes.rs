@@ -18,7 +18,7 @@ use highwater_replication::cluster::records::{ConfigRecord, Endpoint};
 use highwater_replication::cluster::{
     ClusterImage, ConfigMap, ConfigResource, MetadataRecord, ResourceType,
 };
-use highwater_sasl::scram::{Algorithm, random_salt, salted_password};
+use highwater_security::sasl::scram::{Algorithm, random_salt, salted_password};
 use highwater_storage::BrokerId;
 
 pub use self::sweep::{jaas_users_features, sweep_deleted_users};

@@ -8,7 +8,7 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use highwater_config::HttpSecurityConfig;
 use highwater_config::text::read_text;
 use highwater_host::task;
-use highwater_tls::ServerTls;
+use highwater_security::tls::ServerTls;
 use tokio::task::JoinHandle;
 
 use crate::login::Login;

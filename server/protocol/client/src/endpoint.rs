@@ -4,7 +4,7 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use highwater_tls::HandshakeError;
+use highwater_security::tls::HandshakeError;
 use kafka_protocol::protocol::Request;
 
 use crate::error::AuthenticationFailure;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use highwater_host::{clock, random};
-use highwater_sasl::{ClientExchange, ClientLogin, LoginError, Mechanism};
+use highwater_security::sasl::{ClientExchange, ClientLogin, LoginError, Mechanism};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     SaslAuthenticateRequest, SaslHandshakeRequest, SaslHandshakeResponse,

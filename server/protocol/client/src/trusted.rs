@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 
 use highwater_config::settings::{ClientSecurity, SecurityLayers};
 use highwater_host::net::Stream;
-use highwater_tls::{PeerChain, TlsStream};
+use highwater_security::tls::{PeerChain, TlsStream};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Looks at the trust store before each read and write, so that nothing passes after the change.
@@ -92,7 +92,7 @@ impl AsyncWrite for Trusted {
 
 #[cfg(test)]
 mod tests {
-    use highwater_tls::{ClientTls, ServerTls, Settings};
+    use highwater_security::tls::{ClientTls, ServerTls, Settings};
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;
@@ -113,16 +113,16 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_lasts_as_long_as_the_trust_in_its_server() {
-        const AUTHORITY: &str = include_str!("../../../security/tls/tests/stores/intermediate.pem");
+        const AUTHORITY: &str = include_str!("../../../security/tests/stores/intermediate.pem");
         let server = ServerTls::new(&settings(&[
             ("ssl.keystore.type", "PEM"),
             (
                 "ssl.keystore.key",
-                include_str!("../../../security/tls/tests/stores/rsa.key"),
+                include_str!("../../../security/tests/stores/rsa.key"),
             ),
             (
                 "ssl.keystore.certificate.chain",
-                include_str!("../../../security/tls/tests/stores/rsa.pem"),
+                include_str!("../../../security/tests/stores/rsa.pem"),
             ),
         ]));
         let server = server.expect("a key store");
@@ -145,7 +145,7 @@ mod tests {
         security.replace(trusting(AUTHORITY), None);
         assert_eq!(near.read_u8().await.expect("still trusted"), b'a');
 
-        let other = include_str!("../../../security/tls/tests/stores/self-signed.pem");
+        let other = include_str!("../../../security/tests/stores/self-signed.pem");
         security.replace(trusting(other), None);
         for error in [near.read_u8().await.map(drop), near.write_all(b"c").await] {
             let error = error.expect_err("no longer trusted").to_string();

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use highwater_config::settings::NetworkConfig;
-use highwater_quotas::{Rate, Window};
+use highwater_security::quotas::{Rate, Window};
 
 use crate::listener::Listener;
 use crate::loopbacks::Loopbacks;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use highwater_diagnosis::About;
-use highwater_quotas::{Allowance, QuotaKind, Stopwatch};
+use highwater_security::quotas::{Allowance, QuotaKind, Stopwatch};
 use highwater_wire::reply::{ResponseBody, ResponseWriter, response_header_version};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use highwater_diagnosis::text::{clip, duration};
 use highwater_diagnosis::{About, Attention, Client, Rejection, What};
 use highwater_host::clock::{self, Instant};
-use highwater_quotas::{Allowance, QuotaKind};
+use highwater_security::quotas::{Allowance, QuotaKind};
 use highwater_wire::CloseReason;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use highwater_diagnosis::Rejection;
 use highwater_host::clock;
 use highwater_host::net::Stream;
-use highwater_tls::{HandshakeError, ServerTls};
+use highwater_security::tls::{HandshakeError, ServerTls};
 use highwater_wire::CloseReason;
 use tokio::time::{Sleep, sleep};
 

@@ -14,7 +14,7 @@ use arc_swap::ArcSwap;
 use highwater_config::settings::NetworkConfig;
 use highwater_host::clock;
 use highwater_host::memory::NodeMemory;
-use highwater_quotas::Crowd;
+use highwater_security::quotas::Crowd;
 use highwater_wire::CloseReason;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use highwater_sasl::{Credentials, ServerMechanism};
-use highwater_tls::ServerTls;
+use highwater_security::sasl::{Credentials, ServerMechanism};
+use highwater_security::tls::ServerTls;
 
 /// TLS and SASL of one listener. A connection keeps what it was accepted with.
 #[derive(Clone, Default)]

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use highwater_tls::{Authority, Issued};
+use highwater_security::tls::{Authority, Issued};
 
 use super::files::{self, Mode};
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use highwater_host::clock;
-use highwater_tls::is_valid_host;
+use highwater_security::tls::is_valid_host;
 
 use super::arguments::Wanted;
 use super::certificates::{CLIENT, Folder, STORE_PASSWORD, authority_file};

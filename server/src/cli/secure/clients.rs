@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
 use highwater_diagnosis::text::shell_word;
-use highwater_sasl::{JaasEntry, Mechanism};
+use highwater_security::sasl::{JaasEntry, Mechanism};
 
 use super::arguments::Wanted;
 use super::certificates::{authority_file, key_file};

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use highwater_config::{BrokerConfig, HTTP_SASL_USERS, HttpAddress, StaticConfig};
 use highwater_host::clock;
-use highwater_tls::is_valid_host;
+use highwater_security::tls::is_valid_host;
 
 use super::arguments::{User, Wanted};
 use super::certificates::{BROKER, CLIENT, Folder, key_file};

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{bail, ensure};
 use highwater_config::{BrokerConfig, ListenerConfig};
-use highwater_sasl::{JaasEntry, Mechanism};
+use highwater_security::sasl::{JaasEntry, Mechanism};
 
 use super::arguments::Wanted;
 use super::certificates::{BROKER, CLIENT, authority_file, key_file};

@@ -11,7 +11,7 @@ fn a_login_may_fill_the_largest_frame_and_no_more() {
     let frame_bytes = client::encode(&login(1000), 1, 0).len();
     let jaas = format!(
         r#"{} required user_a="{}";"#,
-        highwater_sasl::Mechanism::Plain.login_module(),
+        highwater_security::sasl::Mechanism::Plain.login_module(),
         "x".repeat(1000)
     );
     let node = node_with(&[

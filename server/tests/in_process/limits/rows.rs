@@ -171,7 +171,7 @@ requests that are queued
     served  server/coordinators/transactions/src/state/tests/waiting.rs::the_next_transaction_waits_for_the_markers_and_takes_one_batch
 producer_byte_rate
     refused compat-tests/tests/security/quotas.rs::a_throttled_producer_is_answered_at_once_and_then_not_read
-    served  server/security/quotas/src/rate.rs::a_client_that_waits_as_it_is_told_gets_its_limit
+    served  server/security/src/quotas/rate.rs::a_client_that_waits_as_it_is_told_gets_its_limit
 controller_mutation_rate
     both    server/tests/in_process/broker/limits.rs::topics_are_created_automatically_only_within_the_mutation_quota
     both    compat-tests/tests/security/quotas.rs::mutations_beyond_the_quota_are_refused_or_for_old_clients_throttled

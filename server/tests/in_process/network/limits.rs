@@ -2,7 +2,7 @@
 
 use highwater_config::settings::ListenerLimits;
 use highwater_network::{ListenerSasl, ListenerSecurity, OfferedMechanism};
-use highwater_sasl::{Mechanism, NoCredentials, ServerMechanism};
+use highwater_security::sasl::{Mechanism, NoCredentials, ServerMechanism};
 
 use super::*;
 

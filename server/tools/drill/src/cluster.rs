@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use highwater_cluster_client::admin::{
     self, ClientProperties, Committer, KafkaError, REQUEST_TIMEOUT_MS, TopicPartition, requests,
 };
-use highwater_http_client::{self as http, StatusCode, Uri};
+use highwater_security::http_client::{self as http, StatusCode, Uri};
 use highwater_storage::record_batch::RecordBatchBuilder;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

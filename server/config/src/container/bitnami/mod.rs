@@ -8,7 +8,7 @@ mod users;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use highwater_sasl::Mechanism;
+use highwater_security::sasl::Mechanism;
 
 use super::listeners::{list, listeners};
 use crate::bitnami_variables::{

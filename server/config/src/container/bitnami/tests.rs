@@ -1,4 +1,4 @@
-use highwater_sasl::JaasEntry;
+use highwater_security::sasl::JaasEntry;
 
 use super::*;
 use crate::environment::environment_properties;

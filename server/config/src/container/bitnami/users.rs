@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use highwater_sasl::{JaasEntry, Mechanism};
+use highwater_security::sasl::{JaasEntry, Mechanism};
 
 use super::{Image, OWN};
 use crate::bitnami_variables::{BROKER, CONTROLLER, PASSWORDS, Role, USERS};

@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 use highwater_config::BrokerConfig;
 use highwater_controller::{KRAFT_VERSION_FEATURE, finalized_features, supported_features};
 use highwater_network::{Proof, RequestContext};
-use highwater_quotas::QuotaKind;
 use highwater_replication::cluster::records::FeatureRange;
+use highwater_security::quotas::QuotaKind;
 use highwater_wire::messages::api_versions_response::{
     ApiVersion, FinalizedFeatureKey, SupportedFeatureKey,
 };

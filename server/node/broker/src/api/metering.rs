@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use highwater_network::{Proof, RequestContext};
-use highwater_quotas::{Allowance, ClientQuotas, QuotaKind};
+use highwater_security::quotas::{Allowance, ClientQuotas, QuotaKind};
 use highwater_wire::{Dispatched, Reply};
 use kafka_protocol::messages::ApiKey;
 

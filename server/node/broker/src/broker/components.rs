@@ -14,12 +14,12 @@ use highwater_peer::controller_channel::ControllerChannels;
 use highwater_peer::producer_ids::ProducerIdManager;
 use highwater_peer::share::{DeadLetterWriter, LatestOffsets, SharePersister};
 use highwater_peer::transactions::{MarkerChannel, MarkerWriter, TxnVerifier};
-use highwater_quotas::ClientQuotas;
 use highwater_records::fetch_session::FetchSessionCache;
 use highwater_records::refusals::Refusals;
 use highwater_records::share::SharePart;
 use highwater_replication::cluster::liveness::LivenessConfig;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_security::quotas::ClientQuotas;
 use highwater_share_coordinator::ShareCoordinator;
 use highwater_transactions::TransactionCoordinator;
 

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::atomic::Ordering::Relaxed;
 
-use highwater_quotas::QuotaKind;
+use highwater_security::quotas::QuotaKind;
 
 use super::families::Families;
 use crate::node::Broker;

@@ -15,11 +15,11 @@ use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::{ControllerChannel, ControllerChannels};
 use highwater_peer::producer_ids::ProducerIdManager;
 use highwater_peer::transactions::{MarkerChannel, TxnVerifier};
-use highwater_quotas::ClientQuotas;
 use highwater_records::fetch_session::FetchSessionCache;
 use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_security::quotas::ClientQuotas;
 use highwater_share_coordinator::ShareCoordinator;
 use highwater_transactions::TransactionCoordinator;
 

@@ -8,7 +8,9 @@ use highwater_config::{BrokerConfig, Secret};
 use highwater_controller::{InitialCredentials, ScramNotes};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::scram::ScramMechanism;
-use highwater_sasl::{ClientLogin, Credentials, Mechanism, ScramCredential, Token, token_hmac};
+use highwater_security::sasl::{
+    ClientLogin, Credentials, Mechanism, ScramCredential, Token, token_hmac,
+};
 
 /// What all listeners of a node look users and tokens up in.
 pub(super) struct ImageCredentials {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::scram::ScramMechanism;
-use highwater_sasl::scram::Algorithm;
-use highwater_sasl::{ScramCredential, UserSource};
+use highwater_security::sasl::scram::Algorithm;
+use highwater_security::sasl::{ScramCredential, UserSource};
 
 use super::{NodeSecurity, outgoing};
 

@@ -7,7 +7,9 @@ use highwater_config::{
 };
 use highwater_host::java::SystemProperties;
 use highwater_network::{ListenerSasl, OfferedMechanism};
-use highwater_sasl::{ClientLogin, Credentials, JaasEntry, JaasFile, SaslError, ServerMechanism};
+use highwater_security::sasl::{
+    ClientLogin, Credentials, JaasEntry, JaasFile, SaslError, ServerMechanism,
+};
 use tokio::sync::Notify;
 
 pub(super) struct Logins(Option<JaasFile>);

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_network::{AddressRates, NetworkSettings};
-use highwater_quotas::{ClientQuotas, Name, QuotaKind, QuotaRules};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::quotas::{CLIENT_ID, CONNECTION_CREATION_RATE, IP, USER};
+use highwater_security::quotas::{ClientQuotas, Name, QuotaKind, QuotaRules};
 use parking_lot::Mutex;
 
 /// Puts the quotas of the latest image into effect, and those of every later one.

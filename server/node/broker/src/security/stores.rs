@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use highwater_config::{SecurityConfig, SecuritySettings};
-use highwater_tls::{ClientTls, ServerTls, check_handshake};
+use highwater_security::tls::{ClientTls, ServerTls, check_handshake};
 
 /// What a listener's stores are for.
 #[derive(Clone, Copy)]

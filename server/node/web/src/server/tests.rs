@@ -310,7 +310,7 @@ async fn a_secured_port_asks_for_a_login_and_follows_its_files() {
     let (keys, token) = (dir.path().join("keys"), dir.path().join("token"));
     let renew = |word: &str| {
         let validity = 0..highwater_host::clock::now_ms() * 2;
-        let authority = highwater_tls::Authority::new("ca", validity.clone()).unwrap();
+        let authority = highwater_security::tls::Authority::new("ca", validity.clone()).unwrap();
         let issued = authority.issue("a", &["localhost"], validity).unwrap();
         std::fs::write(&keys, issued.key_pem() + &issued.certificate_pem()).unwrap();
         std::fs::write(&token, format!("{word}\r\n")).unwrap();
@@ -318,7 +318,7 @@ async fn a_secured_port_asks_for_a_login_and_follows_its_files() {
             "ssl.truststore.certificates".to_owned(),
             authority.own().certificate_pem(),
         );
-        highwater_tls::ClientTls::new(&[trust].into()).unwrap()
+        highwater_security::tls::ClientTls::new(&[trust].into()).unwrap()
     };
     let client = renew("first");
     let mut config = highwater_config::HttpSecurityConfig {
@@ -359,7 +359,7 @@ async fn a_secured_port_asks_for_a_login_and_follows_its_files() {
     assert!(get(&server, "/health").await.ends_with("healthy\n"));
     assert!(get(&server, "/ready").await.ends_with("\r\nunavailable\n"));
 
-    let ask = async |client: &highwater_tls::ClientTls, path: &str, token: &str| {
+    let ask = async |client: &highwater_security::tls::ClientTls, path: &str, token: &str| {
         let stream = TcpStream::connect(server.addresses()[1]).await.unwrap();
         let mut response = String::new();
         if let Ok(mut stream) = client.connect("localhost", stream.into()).await {

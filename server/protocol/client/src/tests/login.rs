@@ -1,6 +1,6 @@
 //! Logins, their renewal, and throttling.
 
-use highwater_sasl::{ClientLogin, JaasEntry, Mechanism};
+use highwater_security::sasl::{ClientLogin, JaasEntry, Mechanism};
 use kafka_protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeResponse,
 };

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use highwater_diagnosis::text::clip;
 use highwater_diagnosis::{About, Rejection, What};
 use highwater_host::clock;
-use highwater_sasl::Step;
+use highwater_security::sasl::Step;
 use highwater_wire::{CloseReason, Dispatched, Reply};
 use kafka_protocol::messages::ApiKey;
 use tokio::time::sleep;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use highwater_sasl::{Credentials, ServerExchange, Step, UsedCredential};
+use highwater_security::sasl::{Credentials, ServerExchange, Step, UsedCredential};
 use highwater_wire::{CloseReason, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{

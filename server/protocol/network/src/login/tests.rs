@@ -1,5 +1,5 @@
 use highwater_host::clock;
-use highwater_sasl::{Mechanism, NoCredentials, ServerMechanism};
+use highwater_security::sasl::{Mechanism, NoCredentials, ServerMechanism};
 use kafka_protocol::messages::{
     ApiVersionsRequest, MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader,
     SaslAuthenticateResponse,

@@ -7,8 +7,8 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
-use highwater_sasl::{Credentials, UsedCredential};
-use highwater_tls::{PeerChain, ServerTls};
+use highwater_security::sasl::{Credentials, UsedCredential};
+use highwater_security::tls::{PeerChain, ServerTls};
 
 use super::entry::StopSignal;
 use super::{NetworkSettings, Shared};

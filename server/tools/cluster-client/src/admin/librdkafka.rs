@@ -7,7 +7,7 @@ use std::path::Path;
 
 use highwater_host::java::SystemProperties;
 use highwater_host::text::decode_text;
-use highwater_sasl::{JaasEntry, Mechanism, Settings};
+use highwater_security::sasl::{JaasEntry, Mechanism, Settings};
 
 use super::error::KafkaError;
 use super::properties::ClientProperties;

@@ -3,8 +3,8 @@
 use highwater_client::ClientSecurity;
 use highwater_config::{SecurityProtocol, check_java_options, java_defaults, keys};
 use highwater_host::java::SystemProperties;
-use highwater_sasl::{ClientLogin, JaasFile, Mechanism, Settings};
-use highwater_tls::ClientTls;
+use highwater_security::sasl::{ClientLogin, JaasFile, Mechanism, Settings};
+use highwater_security::tls::ClientTls;
 
 use super::error::KafkaError;
 use super::librdkafka::{self, Translated};
@@ -113,8 +113,9 @@ impl ClientProperties {
         if librdkafka::LOGIN_KEYS.contains(&key) {
             return Some(protocol.has_sasl());
         }
-        let is_known =
-            key == MECHANISM || highwater_sasl::KEYS.contains(&key) || keys::find(key).is_some();
+        let is_known = key == MECHANISM
+            || highwater_security::sasl::KEYS.contains(&key)
+            || keys::find(key).is_some();
         match key.split_once('.').filter(|_| is_known)? {
             ("ssl", _) => Some(protocol.has_tls()),
             ("sasl", _) => Some(protocol.has_sasl()),

@@ -5,7 +5,7 @@ use std::io::Write;
 use anyhow::{Result, anyhow, bail, ensure};
 use highwater_cluster::scram::{ITERATIONS, ScramMechanism};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
-use highwater_sasl::scram::{Algorithm, random_salt, salted_password};
+use highwater_security::sasl::scram::{Algorithm, random_salt, salted_password};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,

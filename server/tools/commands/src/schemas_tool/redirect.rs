@@ -1,7 +1,7 @@
 //! Where a redirect leads, and whether to follow it.
 
 use anyhow::{Context as _, Result, ensure};
-use highwater_http_client::{StatusCode, Uri};
+use highwater_security::http_client::{StatusCode, Uri};
 
 /// The URL at which to repeat a request for `from`, with the same method and body. A browser would turn some requests
 /// into a GET, whose success would say nothing about the change.

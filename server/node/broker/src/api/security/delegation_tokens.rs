@@ -10,7 +10,7 @@ use highwater_replication::cluster::delegation_tokens::{
 };
 use highwater_replication::cluster::records::DelegationTokenRecord;
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
-use highwater_sasl::{is_token_hmac, token_hmac};
+use highwater_security::sasl::{is_token_hmac, token_hmac};
 use highwater_storage::TopicId;
 use highwater_wire::Reply;
 use kafka_protocol::ResponseError;

@@ -14,7 +14,7 @@ use highwater_replication::cluster::records::{
 use highwater_replication::cluster::scram::{
     ScramCredentials, ScramError, ScramMechanism, alter_scram_credentials,
 };
-use highwater_sasl::scram::{Algorithm, ScramCredential};
+use highwater_security::sasl::scram::{Algorithm, ScramCredential};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;

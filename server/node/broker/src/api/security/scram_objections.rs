@@ -6,7 +6,7 @@ use std::sync::Arc;
 use highwater_host::task;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::scram::ITERATIONS;
-use highwater_sasl::scram::{Algorithm, ScramCredential};
+use highwater_security::sasl::scram::{Algorithm, ScramCredential};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::AlterUserScramCredentialsRequest;
 

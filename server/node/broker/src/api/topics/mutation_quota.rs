@@ -2,8 +2,8 @@
 //! it is refused; in earlier ones all is done, and it waits afterwards.
 
 use highwater_network::RequestContext;
-use highwater_quotas::QuotaKind;
 use highwater_replication::cluster::ClusterError;
+use highwater_security::quotas::QuotaKind;
 
 const KIND: QuotaKind = QuotaKind::ControllerMutation;
 

@@ -1,7 +1,7 @@
 //! A consumer's quota on the bytes that it fetches.
 
 use highwater_network::RequestContext;
-use highwater_quotas::{Allowance, QuotaKind};
+use highwater_security::quotas::{Allowance, QuotaKind};
 
 /// The throttle time of a response, and whether it may carry its records.
 pub(super) struct Verdict {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use highwater_network::RequestContext;
-use highwater_quotas::QuotaKind;
+use highwater_security::quotas::QuotaKind;
 use highwater_share::{
     Demand, FINAL_EPOCH, Failure, INITIAL_EPOCH, Member, SessionPartition, TopicIdPartition,
 };

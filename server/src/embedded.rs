@@ -188,8 +188,8 @@ async fn run(
 mod tests {
     use std::time::{Duration, SystemTime};
 
-    use highwater_client::{Client, ClientConfig};
     use highwater_host::Host;
+    use highwater_wire::client::{Client, ClientConfig};
     use kafka_protocol::messages::MetadataRequest;
 
     use super::*;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::{Client, ClientConfig, ClientError};
+use highwater_wire::client::{Client, ClientConfig, ClientError};
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };

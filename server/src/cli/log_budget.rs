@@ -53,6 +53,7 @@ const CLASSES: &[(&str, Class)] = &[
     ("highwater_security::sasl", Class::Other),
     ("highwater_transactions", Class::Other),
     ("highwater_web", Class::Refusal),
+    ("highwater_wire::client", Class::Free),
     ("highwater_wire", Class::Other),
     ("kafka.authorizer.logger", Class::Refusal),
 ];

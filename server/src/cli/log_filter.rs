@@ -16,7 +16,6 @@ const LOGGERS: &[&str] = &[
     "highwater_assembly",
     "highwater_authorizer",
     "highwater_broker",
-    "highwater_client",
     "highwater_cluster_client",
     "highwater_config",
     "highwater_console",

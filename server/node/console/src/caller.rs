@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use highwater_authorizer::{Purpose, Resource};
-use highwater_client::Client;
 use highwater_cluster::{ClusterImage, TopicImage};
 use highwater_coordinator::partition_for;
 use highwater_diagnosis::{Query, Report};
@@ -21,6 +20,7 @@ use highwater_network::{ANONYMOUS, Proof, RequestContext, Session};
 use highwater_peer::connections::Connections;
 use highwater_storage::BrokerId;
 use highwater_wire::Api;
+use highwater_wire::client::Client;
 use highwater_wire::messages::StreamsGroupDescribeRequest;
 use kafka_protocol::messages::ApiKey;
 use kafka_protocol::protocol::Request;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_authorizer::Resource;
-use highwater_client::requests;
 use highwater_cluster::{ClusterImage, ResourceType};
 use highwater_host::{clock, random};
 use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_storage::{BrokerId, TopicId};
+use highwater_wire::client::requests;
 use highwater_wire::java::partition_of_key;
 use hyper::StatusCode;
 use kafka_protocol::ResponseError;

@@ -34,13 +34,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use highwater_authorizer::Authorizer;
-use highwater_client::ClientConfig;
 use highwater_config::{Budget, DynamicConfig};
 use highwater_controller::ControllerHandle;
 use highwater_peer::connections::Connections;
 use highwater_peer::controller_channel::LocalController;
 use highwater_web::rows::Rows;
 use highwater_web::{ConsoleQuery, ResponseBudget};
+use highwater_wire::client::ClientConfig;
 use kafka_protocol::protocol::Request;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;

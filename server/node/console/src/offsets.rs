@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use highwater_authorizer::Resource;
-use highwater_client::requests::{EARLIEST, LATEST};
 use highwater_peer::offsets::{Answer, TopicPartitions, list_offsets, log_ends, of_replicas};
 use highwater_storage::BrokerId;
+use highwater_wire::client::requests::{EARLIEST, LATEST};
 use kafka_protocol::messages::ApiKey;
 
 use crate::caller::Caller;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_client::requests::EARLIEST;
 use highwater_cluster::{BrokerRegistration, TopicImage};
 use highwater_diagnosis::text::address;
 use highwater_host::clock;
@@ -13,6 +12,7 @@ use highwater_peer::offsets::TopicPartitions;
 use highwater_storage::BrokerId;
 use highwater_web::ConsoleQuery;
 use highwater_web::rows::Rows;
+use highwater_wire::client::requests::EARLIEST;
 use serde_json::{Value, json};
 
 use crate::caller::Caller;

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use highwater_client::requests::{EARLIEST, LATEST};
 use highwater_cluster::TopicImage;
 use highwater_diagnosis::lag;
 use highwater_peer::offsets::TopicPartitions;
 use highwater_storage::BrokerId;
 use highwater_web::PARTITIONS_PER_PAGE;
+use highwater_wire::client::requests::{EARLIEST, LATEST};
 use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;

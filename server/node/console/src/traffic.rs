@@ -4,9 +4,9 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::requests::LATEST;
 use highwater_host::clock;
 use highwater_peer::offsets::TopicPartitions;
+use highwater_wire::client::requests::LATEST;
 use serde::Deserialize;
 use serde_json::json;
 

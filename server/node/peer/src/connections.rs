@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::{Client, ClientConfig};
 use highwater_host::clock;
 use highwater_replication::cluster::BrokerRegistration;
 use highwater_storage::BrokerId;
+use highwater_wire::client::{Client, ClientConfig};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 

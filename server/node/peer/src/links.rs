@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use highwater_client::{Client, ClientConfig};
 use highwater_config::BrokerConfig;
 use highwater_host::{clock, task};
 use highwater_replication::cluster::BrokerRegistration;
+use highwater_wire::client::{Client, ClientConfig};
 use kafka_protocol::protocol::{Request, StrBytes};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
@@ -204,7 +204,7 @@ async fn exchange_one<C: Call>(
         Ok((_, response)) => {
             for (reply, outcome) in replies.into_iter().zip(C::outcomes(&calls, &response)) {
                 if C::lacks_cluster_action(&outcome) {
-                    highwater_client::log_missing_right(client.address(), C::NAME);
+                    highwater_wire::client::log_missing_right(client.address(), C::NAME);
                 }
                 // The caller may have given up.
                 let _ = reply.send(outcome);

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use highwater_client::requests::{self, LATEST};
 use highwater_diagnosis::transport::unobserved;
+use highwater_wire::client::requests::{self, LATEST};
 use highwater_wire::kafka_names::error_label;
 use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use kafka_protocol::messages::{FetchRequest, FetchResponse};

@@ -5,8 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use highwater_client::ClientConfig;
-use highwater_client::fake_node::{FakeNode, Received};
 use highwater_config::{DynamicConfig, StaticConfig};
 use highwater_controller::{ControllerHandle, ControllerNode};
 use highwater_metadata::MetadataPublisher;
@@ -16,6 +14,8 @@ use highwater_replication::cluster::registration::{
     ControllerRegistrationRequest as Registration, register_controller,
 };
 use highwater_storage::BrokerEpoch;
+use highwater_wire::client::ClientConfig;
+use highwater_wire::client::fake_node::{FakeNode, Received};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;

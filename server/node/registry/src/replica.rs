@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use highwater_broker::broker::Broker;
-use highwater_client::requests::{EARLIEST, LATEST};
 use highwater_fetched::replay::{Position, Replay, Step};
 use highwater_host::memory::{Account, Count, Tally};
 use highwater_host::{clock, task};
 use highwater_subjects::{Change, Subjects, TOPIC};
+use highwater_wire::client::requests::{EARLIEST, LATEST};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{sleep, timeout};
 

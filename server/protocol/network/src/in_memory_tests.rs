@@ -8,11 +8,11 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
-use highwater_client::resolver::{Fallback, resolve};
-use highwater_client::{Client, ClientConfig, ClientError};
 use highwater_host::net::Loopback;
 use highwater_host::net::{BindOptions, BoundSocket, Connecting, ListeningSocket, Stream};
 use highwater_host::{Host, task};
+use highwater_wire::client::resolver::{Fallback, resolve};
+use highwater_wire::client::{Client, ClientConfig, ClientError};
 use highwater_wire::{CloseReason, Dispatched, Reply};
 use kafka_protocol::messages::api_versions_response::ApiVersion;
 use kafka_protocol::messages::{

@@ -8,6 +8,7 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+pub mod client;
 mod decode;
 pub mod java;
 pub mod kafka_names;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
-use highwater_client::{Client, ClientConfig};
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_wire::client::{Client, ClientConfig};
 use kafka_protocol::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsTopic,
 };

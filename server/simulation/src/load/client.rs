@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
-use highwater_client::{Backoff, ClientConfig, ClientError};
+use highwater_wire::client::{Backoff, ClientConfig, ClientError};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 use kafka_protocol::protocol::Request;
@@ -83,7 +83,7 @@ pub(super) struct Client {
     pub(super) rng: Rng,
     name: String,
     /// To each address that a broker can have.
-    connections: BTreeMap<IpAddr, highwater_client::Client>,
+    connections: BTreeMap<IpAddr, highwater_wire::client::Client>,
     partitions: BTreeMap<PartitionId, Partition>,
     uses_topic: fn(&Topic) -> bool,
     /// The broker that gets the requests which any can answer.
@@ -106,7 +106,11 @@ impl Client {
             ..ClientConfig::named(name.clone())
         });
         let connect = |ip: IpAddr| {
-            highwater_client::Client::new(ip.to_string(), plan::CLIENT_PORT, Arc::clone(&config))
+            highwater_wire::client::Client::new(
+                ip.to_string(),
+                plan::CLIENT_PORT,
+                Arc::clone(&config),
+            )
         };
         Client {
             context: Arc::clone(context),
@@ -153,7 +157,7 @@ impl Client {
         self.context.idle(self.rng.u64(1..=max_ms)).await;
     }
 
-    pub(super) fn connection(&self, broker: i32) -> &highwater_client::Client {
+    pub(super) fn connection(&self, broker: i32) -> &highwater_wire::client::Client {
         &self.connections[&plan::ip(broker)]
     }
 

@@ -1,4 +1,4 @@
-//! A client of a whole Kafka cluster, on top of the single connections of `highwater_client`.
+//! A client of a whole Kafka cluster, on top of the single connections of `highwater_wire::client`.
 //!
 //! - [`admin`]: properties, errors, and the [`Cluster`](admin::Cluster) that finds nodes, leaders and coordinators;
 //! - [`producer`]: batches records and sends them to the leaders;

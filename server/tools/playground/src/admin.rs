@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use highwater_client::Client;
-use highwater_client::requests::{self, ElectionType, NewTopic};
 use highwater_replication::cluster::ResourceType;
+use highwater_wire::client::Client;
+use highwater_wire::client::requests::{self, ElectionType, NewTopic};
 use highwater_wire::kafka_names::error_label;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::BrokerId;
@@ -30,7 +30,7 @@ fn check(code: i16, message: Option<&StrBytes>) -> Result<(), String> {
 }
 
 async fn within<T>(
-    answer: impl Future<Output = Result<T, highwater_client::ClientError>>,
+    answer: impl Future<Output = Result<T, highwater_wire::client::ClientError>>,
 ) -> Result<T, String> {
     match timeout(TIMEOUT, answer).await {
         Ok(answer) => answer.map_err(|error| error.to_string()),

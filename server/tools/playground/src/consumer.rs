@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use highwater_client::requests::{self, FETCH_BY_NAME};
 use highwater_storage::record_batch::Batches;
+use highwater_wire::client::requests::{self, FETCH_BY_NAME};
 use highwater_wire::kafka_names::error_label;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::PartitionData;

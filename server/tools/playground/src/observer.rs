@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_client::requests::FETCH_BY_NAME;
 use highwater_peer::offsets;
+use highwater_wire::client::requests::FETCH_BY_NAME;
 use tokio::time::{sleep, timeout};
 
 use crate::plan::{BROKERS, CONTROLLER};

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::{Client, ClientConfig, ClientError, Connection, requests};
 use highwater_host::clock;
 use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_wire::client::{Client, ClientConfig, ClientError, Connection, requests};
 use highwater_wire::kafka_names::error_label;
 use kafka_protocol::messages::ProduceRequest;
 use serde_json::{Value, json};

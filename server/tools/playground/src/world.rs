@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::Client;
 use highwater_replication::cluster::ClusterImage;
 use highwater_test_cluster::{BrokerState, Cluster};
 use highwater_web::rows::Rows;
+use highwater_wire::client::Client;
 use parking_lot::Mutex;
 use serde_json::json;
 use tokio::sync::{Notify, Semaphore, watch};

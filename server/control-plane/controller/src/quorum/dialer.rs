@@ -5,12 +5,12 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::resolver::{Fallback, resolve};
-use highwater_client::{ClientConfig, secure};
 use highwater_config::settings::QuorumSettings;
 use highwater_host::clock::{self, Instant};
 use highwater_host::net::{self, Stream};
 use highwater_host::task;
+use highwater_wire::client::resolver::{Fallback, resolve};
+use highwater_wire::client::{ClientConfig, secure};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::resolver::prefetch;
 use highwater_config::settings::QuorumSettings;
 use highwater_host::{clock, task};
 use highwater_metadata::MetadataReplica;
 use highwater_storage::StorageError;
+use highwater_wire::client::resolver::prefetch;
 use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};

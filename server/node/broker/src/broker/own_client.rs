@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use highwater_client::ClientConfig;
 use highwater_network::RequestContext;
 use highwater_peer::connections::Connections;
 use highwater_peer::controller_channel::LocalController;
 use highwater_storage::BrokerId;
+use highwater_wire::client::ClientConfig;
 use kafka_protocol::protocol::Request;
 
 use crate::node::Broker;

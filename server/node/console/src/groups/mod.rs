@@ -9,13 +9,13 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use highwater_authorizer::Resource;
-use highwater_client::requests::{EARLIEST, LATEST};
 use highwater_cluster::image::STREAMS_VERSION_FEATURE;
 use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_peer::offsets::TopicPartitions;
 use highwater_storage::BrokerId;
 use highwater_web::PARTITIONS_PER_PAGE;
 use highwater_web::rows::Rows;
+use highwater_wire::client::requests::{EARLIEST, LATEST};
 use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use highwater_wire::messages::{DescribeShareGroupOffsetsRequest, StreamsGroupDescribeRequest};
 use highwater_wire::strings::text;

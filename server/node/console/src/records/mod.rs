@@ -19,7 +19,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_authorizer::Resource;
-use highwater_client::requests;
 use highwater_config::Budget;
 use highwater_diagnosis::transport::unobserved;
 use highwater_fetched::aborted;
@@ -27,6 +26,7 @@ use highwater_host::{clock, random, task};
 use highwater_search::{Place, Search};
 use highwater_storage::BrokerId;
 use highwater_storage::record_batch::{Batches, Keep};
+use highwater_wire::client::requests;
 use hyper::StatusCode;
 use kafka_protocol::messages::ApiKey;
 use serde::Deserialize;

@@ -4,7 +4,7 @@
 //! learns holds for one process only, and a request may wait through a restart or a failover. So the question is asked
 //! on each connection, and the request goes over that same connection or not at all.
 
-use highwater_client::{Client, ClientError, ConnectionMark, PinnedConnection};
+use highwater_wire::client::{Client, ClientError, ConnectionMark, PinnedConnection};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::DescribeAclsRequest;
 use kafka_protocol::protocol::{Request, StrBytes};

@@ -4,11 +4,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::{Buf, Bytes};
-use highwater_client::decode_response;
 use highwater_network::{
     ANONYMOUS, Listener, ListenerKind, NetworkMetrics, Proof, RequestContext, RequestHandler,
     Session,
 };
+use highwater_wire::client::decode_response;
 use highwater_wire::{Dispatched, Reply};
 use kafka_protocol::messages::RequestHeader;
 use kafka_protocol::protocol::{Encodable, Request, StrBytes};

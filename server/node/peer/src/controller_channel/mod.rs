@@ -13,9 +13,9 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::{Client, ClientConfig, ClientError, log_missing_right};
 use highwater_controller::ControllerNode;
 use highwater_host::clock;
+use highwater_wire::client::{Client, ClientConfig, ClientError, log_missing_right};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout_at;

@@ -6,9 +6,9 @@ use std::future::ready;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use highwater_client::Backoff;
-use highwater_client::fake_node::{FakeNode, Received};
 use highwater_network::{ListenerKind, NetworkMetrics, RequestContext, RequestHandler};
+use highwater_wire::client::Backoff;
+use highwater_wire::client::fake_node::{FakeNode, Received};
 use highwater_wire::{CloseReason, Dispatched, Reply};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;

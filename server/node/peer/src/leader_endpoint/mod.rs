@@ -11,7 +11,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use highwater_client::{Client, ClientConfig, ClientError};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::runtime::BoxFuture;
@@ -22,6 +21,7 @@ use highwater_replication::runtime::leader_endpoint::{
 use highwater_replication::state::follower::LeaderError;
 use highwater_replication::state::truncation::EpochEnd;
 use highwater_storage::{BrokerId, LeaderEpoch};
+use highwater_wire::client::{Client, ClientConfig, ClientError};
 
 use self::questions::{Answer, Question, Questions};
 use crate::connections::Connections;
@@ -163,7 +163,7 @@ impl LeaderEndpoint for PeerEndpoint {
             }
             let (_, fetched) = fetched.map_err(|error| disconnected(&error))?;
             if response::is_unauthorized(&fetched) {
-                highwater_client::log_missing_right(client.address(), "a follower's Fetch");
+                highwater_wire::client::log_missing_right(client.address(), "a follower's Fetch");
             }
             response::fetch(fetched)
         })

@@ -4,12 +4,12 @@ use std::future::ready;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use highwater_client::Backoff;
-use highwater_client::fake_node::{FakeNode, Received};
 use highwater_replication::cluster::records::{Endpoint, RegisterBrokerRecord};
 use highwater_replication::runtime::leader_endpoint::{FetchPartition, FetchedRecords};
 use highwater_replication::state::follower::FetchPosition;
 use highwater_storage::{BrokerEpoch, TopicId, TopicPartition};
+use highwater_wire::client::Backoff;
+use highwater_wire::client::fake_node::{FakeNode, Received};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::{
     EpochEndOffset, FetchableTopicResponse, PartitionData,

@@ -4,8 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use highwater_client::fake_node::{FakeNode, Received};
-use highwater_client::{Backoff, ClientConfig};
 use highwater_controller::{ControllerHandle, ControllerNode};
 use highwater_network::NetworkMetrics;
 use highwater_replication::cluster::records::{
@@ -15,6 +13,8 @@ use highwater_replication::cluster::registration::BrokerRegistrationRequest as R
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::{BrokerEpoch, BrokerId, LogManager, LogManagerSettings};
+use highwater_wire::client::fake_node::{FakeNode, Received};
+use highwater_wire::client::{Backoff, ClientConfig};
 use kafka_protocol::messages::{
     ApiKey, BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest,
     BrokerRegistrationResponse,

@@ -2,7 +2,7 @@
 
 use std::future::ready;
 
-use highwater_client::fake_node::FakeNode;
+use highwater_wire::client::fake_node::FakeNode;
 use kafka_protocol::messages::api_versions_response::ApiVersion;
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsResponse, ListTransactionsRequest, ListTransactionsResponse,

@@ -16,7 +16,6 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use highwater_client::{Backoff, Client, ClientConfig};
 use highwater_controller::{QuorumView, Reserve, VoterSet};
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock::{self, Instant, now_ms};
@@ -26,6 +25,7 @@ use highwater_metadata::{
 };
 use highwater_replication::cluster::ClusterDelta;
 use highwater_storage::tags::VOTERS_TAG;
+use highwater_wire::client::{Backoff, Client, ClientConfig};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::protocol::{Encodable, StrBytes};
@@ -363,7 +363,7 @@ impl Observer {
                 }
             }
             Some(ResponseError::ClusterAuthorizationFailed) => {
-                highwater_client::log_missing_right(client.address(), "the metadata fetch");
+                highwater_wire::client::log_missing_right(client.address(), "the metadata fetch");
                 self.ask_another(FAILURE_BACKOFF).await;
             }
             _ => {

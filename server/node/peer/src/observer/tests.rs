@@ -5,7 +5,6 @@ mod fake_controller;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::fake_node::FakeNode;
 use highwater_controller::ControllerNode;
 use highwater_metadata::MetadataSubscriber;
 use highwater_replication::cluster::records::{
@@ -13,6 +12,7 @@ use highwater_replication::cluster::records::{
 };
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_wire::client::fake_node::FakeNode;
 use parking_lot::Mutex;
 use test_clock::PATIENCE;
 use tokio::sync::oneshot;

@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use highwater_client::Backoff;
 use highwater_config::BrokerConfig;
 use highwater_host::random;
 use highwater_metadata::MetadataPublisher;
@@ -22,6 +21,7 @@ use highwater_storage::{BrokerId, TopicPartition};
 use highwater_transactions::{
     Answer, MarkerResult, MarkerSender, MarkerTarget, ProducerIdAndEpoch, TxnMarker,
 };
+use highwater_wire::client::Backoff;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use futures_util::future::join_all;
-use highwater_client::{Client, ClientConfig};
+use highwater_wire::client::{Client, ClientConfig};
 use simulation_machine::now_ms;
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;

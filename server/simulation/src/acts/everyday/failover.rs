@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
-use highwater_client::{Client, ClientConfig};
+use highwater_wire::client::{Client, ClientConfig};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
     ApiVersionsRequest, DescribeClusterRequest, ListOffsetsRequest, MetadataRequest,

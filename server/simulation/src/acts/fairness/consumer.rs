@@ -1,8 +1,8 @@
 //! A consumer of the busy topic, with or without a fetch session.
 
 use fastrand::Rng;
-use highwater_client::Client;
 use highwater_storage::record_batch::Batches;
+use highwater_wire::client::Client;
 use kafka_protocol::messages::fetch_request::FetchPartition;
 
 use super::{Busy, check, succeed};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
-use highwater_client::ClientConfig;
+use highwater_wire::client::ClientConfig;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -89,7 +89,7 @@ pub(super) struct Client {
     leader_epoch: i32,
     /// Of a reader, once it has found the end.
     position: Option<i64>,
-    connections: Vec<(i32, highwater_client::Client)>,
+    connections: Vec<(i32, highwater_wire::client::Client)>,
     rng: Rng,
 }
 
@@ -101,7 +101,10 @@ impl Client {
         });
         let connect = |&id| {
             let (host, config) = (ip(id).to_string(), Arc::clone(&config));
-            (id, highwater_client::Client::new(host, CLIENT_PORT, config))
+            (
+                id,
+                highwater_wire::client::Client::new(host, CLIENT_PORT, config),
+            )
         };
         Self {
             topic,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_client::{Client, ClientConfig};
+use highwater_wire::client::{Client, ClientConfig};
 use kafka_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest};
 use kafka_protocol::protocol::Request;
 use tokio::time::timeout;

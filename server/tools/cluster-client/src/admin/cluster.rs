@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
-use highwater_client::{Backoff, Client, ClientConfig, ClientError, requests};
 use highwater_host::random;
+use highwater_wire::client::{Backoff, Client, ClientConfig, ClientError, requests};
 use kafka_protocol::messages::{
     BrokerId, DescribeClusterRequest, MetadataRequest, MetadataResponse,
 };

@@ -1,6 +1,6 @@
 //! Describing and altering the configuration of topics, brokers and other resources.
 
-use highwater_client::requests;
+use highwater_wire::client::requests;
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult,

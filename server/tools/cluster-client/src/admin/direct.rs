@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use highwater_client::{Client, ClientConfig, ClientError};
+use highwater_wire::client::{Client, ClientConfig, ClientError};
 use kafka_protocol::protocol::Request;
 
 use super::bootstrap::parse_bootstrap;

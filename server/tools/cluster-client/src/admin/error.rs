@@ -1,6 +1,6 @@
 //! The client's errors, worded like those of Kafka's Java client.
 
-use highwater_client::{AuthenticationFailure, ClientError};
+use highwater_wire::client::{AuthenticationFailure, ClientError};
 use highwater_wire::kafka_names::constant_name;
 use kafka_protocol::ResponseError;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use highwater_client::requests;
+use highwater_wire::client::requests;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
 use tokio::time::Instant;

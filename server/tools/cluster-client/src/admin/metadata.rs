@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use highwater_client::requests;
+use highwater_wire::client::requests;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use highwater_client::{Client, ClientConfig};
+use highwater_wire::client::{Client, ClientConfig};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::SaslHandshakeRequest;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

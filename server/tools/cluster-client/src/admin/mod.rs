@@ -31,7 +31,7 @@ pub use configs::{ConfigChanges, DEFAULT_SOURCE, ResourceType};
 #[doc(hidden)]
 pub use direct::Direct;
 pub use error::KafkaError;
-pub use highwater_client::requests::{self, EARLIEST, LATEST};
+pub use highwater_wire::client::requests::{self, EARLIEST, LATEST};
 pub(crate) use leaders::UNKNOWN_TOPIC_TIMEOUT;
 pub use log_dirs::replicas_in;
 pub(crate) use metadata::partitions_of;

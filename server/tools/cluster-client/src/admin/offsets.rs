@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use highwater_client::{Client, requests};
+use highwater_wire::client::{Client, requests};
 use highwater_wire::messages::ListOffsetsRequest;
 use highwater_wire::strings::{group_id, text, topic_name};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
@@ -239,7 +239,7 @@ fn commit_request(
 
 #[cfg(test)]
 mod tests {
-    use highwater_client::requests::EARLIEST;
+    use highwater_wire::client::requests::EARLIEST;
 
     use kafka_protocol::messages::offset_fetch_response::{
         OffsetFetchResponsePartition, OffsetFetchResponseTopic,

@@ -4,11 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::{Backoff, ClientConfig};
 use highwater_config::{
     Property, drop_overridden, is_provider_key, read_properties_file, resolve_references,
 };
 use highwater_host::java::{SystemProperties, process_variable};
+use highwater_wire::client::{Backoff, ClientConfig};
 use kafka_protocol::protocol::StrBytes;
 
 use super::error::KafkaError;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use highwater_client::{Client, ClientError};
+use highwater_wire::client::{Client, ClientError};
 use tokio::time::sleep;
 
 use super::error::KafkaError;
@@ -70,8 +70,8 @@ async fn first_reachable(clients: &[Arc<Client>]) -> Result<usize, ClientError> 
 mod tests {
     use std::future::pending;
 
-    use highwater_client::ClientConfig;
-    use highwater_client::fake_node::FakeNode;
+    use highwater_wire::client::ClientConfig;
+    use highwater_wire::client::fake_node::FakeNode;
     use kafka_protocol::messages::{ApiKey, MetadataRequest, MetadataResponse};
     use tokio::time::timeout;
 

@@ -1,10 +1,10 @@
 //! Builds a client's TLS and SASL configuration from its properties.
 
-use highwater_client::ClientSecurity;
 use highwater_config::{SecurityProtocol, check_java_options, java_defaults, keys};
 use highwater_host::java::SystemProperties;
 use highwater_security::sasl::{ClientLogin, JaasFile, Mechanism, Settings};
 use highwater_security::tls::ClientTls;
+use highwater_wire::client::ClientSecurity;
 
 use super::error::KafkaError;
 use super::librdkafka::{self, Translated};

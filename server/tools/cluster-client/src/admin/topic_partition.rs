@@ -19,7 +19,7 @@ impl TopicPartition {
         }
     }
 
-    /// The form in which [`highwater_client::requests`] takes a partition.
+    /// The form in which [`highwater_wire::client::requests`] takes a partition.
     pub fn parts(&self) -> (&str, i32) {
         (&self.topic, self.partition)
     }
@@ -34,7 +34,7 @@ impl fmt::Display for TopicPartition {
 /// A value or an error for each partition.
 pub type Results<T> = BTreeMap<TopicPartition, Result<T, KafkaError>>;
 
-/// Converts per-partition offsets to the form that [`highwater_client::requests`] expects.
+/// Converts per-partition offsets to the form that [`highwater_wire::client::requests`] expects.
 pub fn offset_parts(
     offsets: &BTreeMap<TopicPartition, i64>,
 ) -> impl Iterator<Item = (&str, i32, i64)> {

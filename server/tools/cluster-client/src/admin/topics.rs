@@ -1,6 +1,6 @@
 //! Topics as a client sees them: names, partitions, replicas.
 
-use highwater_client::requests;
+use highwater_wire::client::requests;
 use highwater_wire::strings::topic_name;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};

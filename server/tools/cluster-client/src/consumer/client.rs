@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use highwater_client::requests;
+use highwater_wire::client::requests;
 use kafka_protocol::ResponseError;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 

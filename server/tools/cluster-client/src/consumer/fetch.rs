@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use highwater_client::{Client, requests};
 use highwater_fetched::aborted;
+use highwater_wire::client::{Client, requests};
 use highwater_wire::strings::topic_name;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{FetchRequest, FetchResponse};

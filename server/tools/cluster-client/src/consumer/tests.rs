@@ -1,8 +1,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::fake_node::{FakeNode, Received as Request};
 use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_wire::client::fake_node::{FakeNode, Received as Request};
 use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use kafka_protocol::messages::list_offsets_response::{

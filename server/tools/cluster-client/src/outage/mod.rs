@@ -17,10 +17,10 @@ use std::convert::Infallible;
 use std::sync::{Arc, Weak};
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use highwater_client::{Client, ClientConfig};
 use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_diagnosis::outages::{TopicOutage, Trouble};
 use highwater_diagnosis::{Query, transport};
+use highwater_wire::client::{Client, ClientConfig};
 use parking_lot::Mutex;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 

@@ -5,7 +5,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::time::Duration;
 
-use highwater_client::ClientError;
+use highwater_wire::client::ClientError;
 use tokio::time::Instant;
 
 use super::batch::{Batch, ProducerId};

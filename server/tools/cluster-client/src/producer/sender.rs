@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use highwater_client::{Client, ClientError};
+use highwater_wire::client::{Client, ClientError};
 use kafka_protocol::ResponseError;
 use tokio::time::Instant;
 

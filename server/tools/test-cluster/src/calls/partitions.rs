@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use highwater_broker::broker::Broker;
-use highwater_client::requests::{self, ElectionType, NewTopic};
 use highwater_controller::{Decision, replication_defaults};
 use highwater_replication::cluster::shrink_isr::without_follower;
 use highwater_replication::cluster::topic_name::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
 use highwater_replication::cluster::{ClusterImage, PartitionImage};
 use highwater_storage::BrokerId;
+use highwater_wire::client::requests::{self, ElectionType, NewTopic};
 use highwater_wire::kafka_names::error_name;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use highwater_client::requests::{self, LATEST};
 use highwater_fetched::FetchedBatches;
 use highwater_host::clock::now_ms;
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_storage::TopicPartition;
 use highwater_storage::record_batch::{BatchError, Field, Keep, RecordBatchBuilder, RecordReader};
+use highwater_wire::client::requests::{self, LATEST};
 use highwater_wire::java::partition_of_key;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::Request;

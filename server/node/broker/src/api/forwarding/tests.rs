@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
-use highwater_client::ClientConfig;
-use highwater_client::fake_node::{FakeNode, Received};
 use highwater_controller::ControllerNode;
 use highwater_network::{NetworkMetrics, Proof, Session};
 use highwater_peer::controller_channel::{ControllerChannels, LocalController};
+use highwater_wire::client::ClientConfig;
+use highwater_wire::client::fake_node::{FakeNode, Received};
 use highwater_wire::messages as newest;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, StrBytes};

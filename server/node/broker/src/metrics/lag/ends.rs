@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_client::requests::{EARLIEST, LATEST};
-use highwater_client::{Client, ClientConfig, ClientError};
 use highwater_host::task;
 use highwater_peer::connections::Connections;
 use highwater_peer::offsets::{TopicPartitions, list_offsets, log_ends};
 use highwater_peer::share::end_for_consumers;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
+use highwater_wire::client::requests::{EARLIEST, LATEST};
+use highwater_wire::client::{Client, ClientConfig, ClientError};
 use tokio::time::timeout;
 
 use super::SCRAPE_TIMEOUT;

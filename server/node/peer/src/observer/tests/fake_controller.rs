@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use highwater_client::fake_node::{FakeNode, Received};
 use highwater_metadata::{SnapshotId, data_batch};
 use highwater_replication::cluster::MetadataRecord;
 use highwater_storage::record_batch::Batches;
+use highwater_wire::client::fake_node::{FakeNode, Received};
 use kafka_protocol::messages::fetch_response::{
     EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
     SnapshotId as WireSnapshotId,

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use highwater_client::requests;
+use highwater_wire::client::requests;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
 use tokio::time::{Instant, sleep_until, timeout};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use highwater_client::Client;
+use highwater_wire::client::Client;
 use highwater_wire::messages::share_fetch_response::AcquiredRecords;
 use highwater_wire::messages::{
     ShareAcknowledgeRequest, ShareFetchRequest, share_acknowledge_request as acknowledge,

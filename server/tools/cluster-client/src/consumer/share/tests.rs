@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_client::fake_node::{FakeNode, Received as Request};
 use highwater_storage::record_batch::RecordBatchBuilder;
+use highwater_wire::client::fake_node::{FakeNode, Received as Request};
 use highwater_wire::messages::share_fetch_response::{
     AcquiredRecords, PartitionData, ShareFetchableTopicResponse,
 };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use highwater_host::clock::{self, Instant};
 use parking_lot::Mutex;
 
-use crate::ClientError;
+use crate::client::ClientError;
 
 const QUIET: Duration = Duration::from_secs(60);
 /// The most lines in that time.

@@ -1,6 +1,5 @@
 //! Requests about topics and their replicas. `timeout_ms` is how long the controller may take for a change.
 
-use highwater_wire::strings::{text, topic_name};
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
@@ -20,6 +19,7 @@ use kafka_protocol::messages::{
 use uuid::Uuid;
 
 use super::per_topic;
+use crate::strings::{text, topic_name};
 
 /// A topic to create. The brokers' defaults stand for what is left out.
 #[derive(Debug, Default)]

@@ -11,10 +11,10 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::Instant;
 
-use crate::endpoint::Endpoint;
-use crate::error::AuthenticationFailure;
-use crate::versions::encodable;
-use crate::{ApiVersionRanges, ClientError, Connection};
+use crate::client::endpoint::Endpoint;
+use crate::client::error::AuthenticationFailure;
+use crate::client::versions::encodable;
+use crate::client::{ApiVersionRanges, ClientError, Connection};
 
 /// A login that has its first token.
 pub(crate) struct Login {

@@ -113,16 +113,16 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_lasts_as_long_as_the_trust_in_its_server() {
-        const AUTHORITY: &str = include_str!("../../../security/tests/stores/intermediate.pem");
+        const AUTHORITY: &str = include_str!("../../../../security/tests/stores/intermediate.pem");
         let server = ServerTls::new(&settings(&[
             ("ssl.keystore.type", "PEM"),
             (
                 "ssl.keystore.key",
-                include_str!("../../../security/tests/stores/rsa.key"),
+                include_str!("../../../../security/tests/stores/rsa.key"),
             ),
             (
                 "ssl.keystore.certificate.chain",
-                include_str!("../../../security/tests/stores/rsa.pem"),
+                include_str!("../../../../security/tests/stores/rsa.pem"),
             ),
         ]));
         let server = server.expect("a key store");
@@ -145,7 +145,7 @@ mod tests {
         security.replace(trusting(AUTHORITY), None);
         assert_eq!(near.read_u8().await.expect("still trusted"), b'a');
 
-        let other = include_str!("../../../security/tests/stores/self-signed.pem");
+        let other = include_str!("../../../../security/tests/stores/self-signed.pem");
         security.replace(trusting(other), None);
         for error in [near.read_u8().await.map(drop), near.write_all(b"c").await] {
             let error = error.expect_err("no longer trusted").to_string();

@@ -1,6 +1,5 @@
 //! Requests that set where a group reads on. Each of their `offsets` is a topic, a partition and the offset in it.
 
-use highwater_wire::strings::group_id;
 use kafka_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -10,6 +9,7 @@ use kafka_protocol::messages::offset_commit_request::{
 use kafka_protocol::messages::{AlterShareGroupOffsetsRequest, OffsetCommitRequest};
 
 use super::per_topic;
+use crate::strings::group_id;
 
 /// A commit without a member id and a generation, which the coordinator refuses while the group has members.
 pub fn commit_offsets<'a>(

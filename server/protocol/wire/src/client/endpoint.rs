@@ -7,9 +7,9 @@ use std::sync::Arc;
 use highwater_security::tls::HandshakeError;
 use kafka_protocol::protocol::Request;
 
-use crate::error::AuthenticationFailure;
-use crate::request::api;
-use crate::{ApiVersionRanges, ClientConfig, ClientError};
+use crate::client::error::AuthenticationFailure;
+use crate::client::request::api;
+use crate::client::{ApiVersionRanges, ClientConfig, ClientError};
 
 /// The node at the other end, and the settings for talking to it.
 #[derive(Clone)]

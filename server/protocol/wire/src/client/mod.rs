@@ -6,8 +6,6 @@
 //! its own: whoever waits for a response writes and reads on behalf of all who wait, so that a request and its response
 //! cost no hand-over between tasks, and a connection that nobody uses costs no CPU time.
 
-#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
-
 mod complaints;
 mod connection;
 mod endpoint;

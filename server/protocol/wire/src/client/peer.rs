@@ -19,7 +19,7 @@ use super::session::{Sent, Session};
 use super::setup::{self, Ready};
 use super::versions::encodable;
 use super::{ClientConfig, ClientError, Connection, PinnedConnection};
-use crate::resolver::{Fallback, resolve};
+use crate::client::resolver::{Fallback, resolve};
 
 /// The attempts to connect so far.
 #[derive(Default)]

@@ -12,11 +12,11 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::task::coop::unconstrained;
 use tokio::time::{sleep_until, timeout};
 
-use crate::connection::Outgoing;
-use crate::login::Login;
-use crate::setup::Ready;
-use crate::versions::api_versions_version;
-use crate::{ApiVersionRanges, ClientError, Connection, requests};
+use crate::client::connection::Outgoing;
+use crate::client::login::Login;
+use crate::client::setup::Ready;
+use crate::client::versions::api_versions_version;
+use crate::client::{ApiVersionRanges, ClientError, Connection, requests};
 
 /// For so long after a response, a connection is taken to be alive. No gateway drops an idle connection that soon.
 const JUST_ANSWERED: Duration = Duration::from_secs(1);

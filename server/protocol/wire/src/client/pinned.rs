@@ -4,11 +4,11 @@ use std::sync::{Arc, Weak};
 
 use kafka_protocol::protocol::Request;
 
-use crate::ClientError;
-use crate::session::{Sent, Session};
-use crate::versions::encodable;
+use crate::client::ClientError;
+use crate::client::session::{Sent, Session};
+use crate::client::versions::encodable;
 
-/// One connection of a [`Client`](crate::Client). When it ends, no other takes its place.
+/// One connection of a [`Client`](crate::client::Client). When it ends, no other takes its place.
 #[doc(hidden)]
 pub struct PinnedConnection(pub(crate) Arc<Session>);
 

@@ -8,13 +8,15 @@ use highwater_host::net::Stream;
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use tokio::time::{Instant, timeout};
 
-use crate::endpoint::Endpoint;
-use crate::error::AuthenticationFailure;
-use crate::login::Login;
-use crate::request::{api, decode_response};
-use crate::trusted::while_trusted;
-use crate::versions::{api_versions_version, is_unsupported_version};
-use crate::{ApiVersionRanges, ClientConfig, ClientError, Connection, complaints, requests};
+use crate::client::endpoint::Endpoint;
+use crate::client::error::AuthenticationFailure;
+use crate::client::login::Login;
+use crate::client::request::{api, decode_response};
+use crate::client::trusted::while_trusted;
+use crate::client::versions::{api_versions_version, is_unsupported_version};
+use crate::client::{
+    ApiVersionRanges, ClientConfig, ClientError, Connection, complaints, requests,
+};
 
 /// A connection that is ready for requests.
 pub(crate) struct Ready {

@@ -1,11 +1,12 @@
 //! Requests about the settings of topics, brokers and groups. `resource_type` is Kafka's number for one of these.
 
-use highwater_wire::strings::text;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
 };
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
+
+use crate::strings::text;
 
 /// Operations of IncrementalAlterConfigs.
 const SET: i8 = 0;

@@ -13,7 +13,6 @@ mod topics;
 
 pub use configs::{alter_configs, altered_resource, describe_configs};
 pub use groups::{alter_share_offsets, commit_offsets};
-use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeQuorumRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -22,6 +21,8 @@ pub use topics::{
     ElectionType, NewTopic, create_partitions, create_topic, delete_topic_by_id, delete_topics,
     elect_leaders, metadata, reassign,
 };
+
+use crate::strings::topic_name;
 
 /// ApiVersions with the name and version of this software, which nodes require from version 3 on.
 pub fn api_versions() -> ApiVersionsRequest {

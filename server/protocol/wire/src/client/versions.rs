@@ -2,10 +2,11 @@
 
 use std::ops::RangeInclusive;
 
-use highwater_wire::API_KEYS;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::{Message, Request};
+
+use crate::API_KEYS;
 
 /// The versions of each API that a node serves, as its ApiVersions response reports.
 #[derive(Debug, Clone, PartialEq, Eq)]

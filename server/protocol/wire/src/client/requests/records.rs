@@ -1,14 +1,14 @@
 //! Requests to the leaders of partitions: writing, reading, and finding offsets.
 
 use bytes::Bytes;
-use highwater_wire::messages::ListOffsetsRequest;
-use highwater_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{FetchRequest, ProduceRequest};
 
 use super::per_topic;
+use crate::messages::ListOffsetsRequest;
+use crate::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use crate::strings::topic_name;
 
 /// The timestamp by which ListOffsets asks for the offset after the last record.
 pub const LATEST: i64 = -1;

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use highwater_broker::broker::Broker;
 use highwater_config::DynamicConfig;
 use highwater_console::Console;
+use highwater_contents::json_lines::Schemas;
 use highwater_host::net::Loopback;
-use highwater_json_lines::Schemas;
 
 pub(crate) enum BoundRegistry {}
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use highwater_authorizer::Resource;
 use highwater_cluster::topic_name::is_internal;
-use highwater_json_lines as json_lines;
+use highwater_contents::json_lines;
 use kafka_protocol::messages::ApiKey;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use futures_util::future::BoxFuture;
 use highwater_console::{ChosenSchema, Decode, Decoded, NamedSchema, Schemas};
-use highwater_json_lines as json_lines;
+use highwater_contents::json_lines;
 use highwater_subjects::Spelling;
 use highwater_subjects::{Decoder, Effort, Encoder, Subjects, Version};
 use serde_json::{Value, json};

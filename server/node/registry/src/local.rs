@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use futures_util::future::BoxFuture;
-use highwater_json_lines::Schemas;
+use highwater_contents::json_lines::Schemas;
 use highwater_schema_files::{CallError, Error, Options, Registry, SchemaFiles};
 use highwater_subjects::{Call, Code, Subjects};
 use parking_lot::Mutex;

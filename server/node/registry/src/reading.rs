@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use highwater_fetched::replay::{Replay, ReplayError, Step};
+use highwater_contents::fetched::replay::{Replay, ReplayError, Step};
 use highwater_subjects::{Change, TOPIC};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use tokio::sync::mpsc;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use highwater_broker::broker::Broker;
-use highwater_fetched::replay::{Position, Replay, Step};
+use highwater_contents::fetched::replay::{Position, Replay, Step};
 use highwater_host::memory::{Account, Count, Tally};
 use highwater_host::{clock, task};
 use highwater_subjects::{Change, Subjects, TOPIC};

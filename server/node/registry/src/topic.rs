@@ -6,7 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use highwater_broker::broker::{Broker, NoResponse, OwnClient, PartitionLeader, leader_of};
 use highwater_cluster::{ClusterImage, ConfigResource};
-use highwater_fetched::replay::{BY_TOPIC_ID, Leader, Position, READ_COMMITTED, is_diverging};
+use highwater_contents::fetched::replay::{
+    BY_TOPIC_ID, Leader, Position, READ_COMMITTED, is_diverging,
+};
 use highwater_records::api::produce::conditional::CONFLICT;
 use highwater_storage::TopicId;
 use highwater_subjects::TOPIC;

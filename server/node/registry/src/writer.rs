@@ -12,7 +12,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use highwater_fetched::replay::Position;
+use highwater_contents::fetched::replay::Position;
 use highwater_host::memory::Account;
 use highwater_host::{clock, task};
 use highwater_storage::record_batch::{Batches, RecordBatchBuilder, RecordReader};

@@ -2,7 +2,9 @@
 //! depends on it, but not on the registry.
 
 use anyhow::{Context as _, Result, anyhow};
-use highwater_json_lines::{self as json_lines, Choice, Encoded, Origin, SchemaName, Schemas};
+use highwater_contents::json_lines::{
+    self as json_lines, Choice, Encoded, Origin, SchemaName, Schemas,
+};
 use highwater_schema_formats::{Checked, Spelling};
 use highwater_subjects::{Decoded, Decoder, Encoder, Subjects};
 use serde_json::Value;

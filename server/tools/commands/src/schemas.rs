@@ -9,10 +9,10 @@ use highwater_cluster_client::admin::{
     ClientProperties, Cluster, EARLIEST, KafkaError, LATEST, ResourceType, TopicPartition,
 };
 use highwater_cluster_client::outage::{Wait, WaitKind};
-use highwater_diagnosis::Client;
-use highwater_fetched::replay::{
+use highwater_contents::fetched::replay::{
     BY_TOPIC_ID, Leader, Position, READ_COMMITTED, Replay, ReplayError, Step, is_diverging,
 };
+use highwater_diagnosis::Client;
 use highwater_storage::{BrokerId, LeaderEpoch, TopicId};
 use highwater_subjects::{KEY_HEADER, Subjects, TOPIC, VALUE_HEADER};
 use kafka_protocol::ResponseError;

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Error, Result, anyhow, bail, ensure};
 use highwater_config::{INITIAL_RECORDS, InitialRecords, StaticConfig};
+use highwater_contents::json_lines::{Entry, Options};
 use highwater_host::fs;
-use highwater_json_lines::{Entry, Options};
 use highwater_replication::cluster::topic_name::is_internal;
 use highwater_storage::log_config::LogConfig;
 use highwater_storage::record_batch::RecordBatchBuilder;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use highwater_broker::broker::{Broker, NoResponse, OwnClient, PartitionLeader, leader_of};
-use highwater_fetched::FetchedBatches;
+use highwater_contents::fetched::FetchedBatches;
+use highwater_contents::json_lines::Entry;
 use highwater_host::clock;
-use highwater_json_lines::Entry;
 use highwater_records::api::produce::conditional::CONFLICT;
 use highwater_replication::cluster::TopicImage;
 use highwater_storage::record_batch::{Keep, RecordBatchBuilder, RecordReader};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use highwater_fetched::replay::{BY_TOPIC_ID, Leader};
+use highwater_contents::fetched::replay::{BY_TOPIC_ID, Leader};
 use highwater_records::api::produce::conditional::{self, Condition};
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;

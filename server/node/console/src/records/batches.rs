@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::Bytes;
-use highwater_fetched::{FetchedBatch, FetchedBatches};
-use highwater_search::{Matches, Search, Searcher};
+use highwater_contents::fetched::{FetchedBatch, FetchedBatches};
+use highwater_contents::search::{Matches, Search, Searcher};
 use highwater_storage::record_batch::{
     BatchError, BatchFate, BatchHeader, Keep, KeptRecord, RecordHeader,
 };
@@ -195,7 +195,7 @@ impl Batch {
 
 #[cfg(test)]
 mod tests {
-    use highwater_search::Place;
+    use highwater_contents::search::Place;
     use highwater_storage::record_batch::{Compression, EndTransactionMarker, RecordBatchBuilder};
 
     use super::*;

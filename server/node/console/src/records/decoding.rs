@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use highwater_json_lines as json_lines;
-use highwater_search::{Matches, Searcher, is_whole_match};
+use highwater_contents::json_lines;
+use highwater_contents::search::{Matches, Searcher, is_whole_match};
 use highwater_storage::record_batch::{Field, FieldKind, Keep, KeptRecord, Record};
 use parking_lot::Mutex;
 use serde_json::Value;

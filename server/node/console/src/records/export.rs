@@ -10,9 +10,9 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use highwater_config::Budget;
+use highwater_contents::json_lines;
+use highwater_contents::search::Search;
 use highwater_host::clock;
-use highwater_json_lines as json_lines;
-use highwater_search::Search;
 use highwater_storage::record_batch::{
     BatchError, BatchFate, Field, Keep, Record, RecordHeader, RecordReader,
 };

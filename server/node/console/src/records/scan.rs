@@ -6,7 +6,7 @@
 use std::ops::{ControlFlow, Range};
 use std::sync::atomic::Ordering::Relaxed;
 
-use highwater_search::Search;
+use highwater_contents::search::Search;
 use serde_json::Value;
 
 use super::batches::{Batch, Chunk, Entry, Reading};
@@ -195,7 +195,7 @@ impl<Row> Scan<Row> {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use highwater_search::Place;
+    use highwater_contents::search::Place;
     use highwater_storage::record_batch::{Keep, Record, RecordBatchBuilder};
 
     use super::*;

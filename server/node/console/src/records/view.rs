@@ -3,8 +3,8 @@
 use highwater_cluster::topic_name::{
     GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
-use highwater_internal_json::{CoordinatorKind, Json};
-use highwater_search::Matches;
+use highwater_contents::internal_json::{CoordinatorKind, Json};
+use highwater_contents::search::Matches;
 use highwater_storage::record_batch::{BatchFate, Field, Keep, KeptRecord};
 use serde_json::{Value, json};
 

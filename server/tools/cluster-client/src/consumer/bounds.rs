@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_fetched::replay::READ_COMMITTED;
+use highwater_contents::fetched::replay::READ_COMMITTED;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
 use tokio::time::{Instant, sleep};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use highwater_fetched::aborted;
+use highwater_contents::fetched::aborted;
 use highwater_wire::client::{Client, requests};
 use highwater_wire::strings::topic_name;
 use kafka_protocol::ResponseError;

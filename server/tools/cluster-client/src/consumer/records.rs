@@ -1,7 +1,7 @@
 //! Decodes the records of a fetch response.
 
 use bytes::Bytes;
-use highwater_fetched::FetchedBatches;
+use highwater_contents::fetched::FetchedBatches;
 use highwater_storage::record_batch::{
     BatchError, DecompressLimits, Record, TimestampType, decode_records,
 };

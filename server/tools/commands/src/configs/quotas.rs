@@ -16,7 +16,7 @@ use super::entity::Client;
 use super::parse::Settings;
 use crate::java_order::{hash_map_order, hash_map_order_by};
 use crate::printable::cell;
-use highwater_internal_json::java_double;
+use highwater_contents::internal_json::java_double;
 
 /// The types of entities, and how each is printed.
 const TITLES: [(&str, &str); 3] = [

@@ -11,8 +11,8 @@ use highwater_cluster_client::admin::{EARLIEST, KafkaError, TopicPartition};
 use highwater_cluster_client::consumer::{
     Bounds, Consumer, ConsumerConfig, Offsets, Received, Reset,
 };
+use highwater_contents::search::{Place, Search, Searcher};
 use highwater_host::clock::now_ms;
-use highwater_search::{Place, Search, Searcher};
 use highwater_storage::record_batch::FieldKind;
 use tokio::time::{Instant, timeout};
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result, bail};
 use highwater_cluster_client::{admin::ClientProperties, consumer::Received};
-use highwater_search::{Search, Searcher, is_whole_match};
+use highwater_contents::search::{Search, Searcher, is_whole_match};
 use highwater_storage::record_batch::FieldKind;
 use highwater_subjects::{Decoded, Decoder};
 

@@ -1,6 +1,6 @@
 //! Kafka's deserializers by the names of their classes, and how what they read is printed.
 
-use highwater_internal_json::java_double;
+use highwater_contents::internal_json::java_double;
 
 const PACKAGE: &str = "org.apache.kafka.common.serialization.";
 

@@ -4,7 +4,7 @@ use std::io::Write;
 
 use anyhow::{Error, Result, bail};
 use highwater_cluster_client::consumer::Received;
-use highwater_json_lines::{self as json_lines, Part};
+use highwater_contents::json_lines::{self as json_lines, Part};
 use highwater_subjects::Decoded;
 
 use super::deserializer::Deserializer;
@@ -12,7 +12,7 @@ use super::template::Template;
 use crate::error::warn;
 use crate::printable;
 use crate::properties::Properties;
-use highwater_internal_json::{CoordinatorKind, Json, UnknownType};
+use highwater_contents::internal_json::{CoordinatorKind, Json, UnknownType};
 
 const PACKAGE: &str = "org.apache.kafka.tools.consumer.";
 

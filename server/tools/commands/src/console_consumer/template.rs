@@ -6,7 +6,7 @@ use std::str::{self, FromStr};
 
 use bytes::Bytes;
 use highwater_cluster_client::consumer::Received;
-use highwater_json_lines::Part;
+use highwater_contents::json_lines::Part;
 
 #[derive(Debug, Clone)]
 pub(super) struct Template(Vec<Token>);

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use clap::Args;
-use highwater_json_lines::{Choice, Entry, Part, SchemaName, Target};
+use highwater_contents::json_lines::{Choice, Entry, Part, SchemaName, Target};
 
 #[derive(Debug, Args)]
 pub(super) struct SchemaOptions {

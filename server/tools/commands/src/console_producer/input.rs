@@ -8,8 +8,8 @@ use std::path::Path;
 
 use anyhow::{Error, Result, anyhow};
 use highwater_cluster_client::producer::Record;
-use highwater_json_lines::Survey;
-use highwater_json_lines::input::{Format, Piece, Pieces, Reading};
+use highwater_contents::json_lines::Survey;
+use highwater_contents::json_lines::input::{Format, Piece, Pieces, Reading};
 use tokio::sync::mpsc;
 
 /// A chunk has the records of one buffer of input, so that the threads do not wake each other for each record.

@@ -2,7 +2,7 @@
 //! UTF-8.
 
 use bytes::Bytes;
-use highwater_json_lines::Entry;
+use highwater_contents::json_lines::Entry;
 use regex::bytes::Regex;
 
 use crate::properties::Properties;

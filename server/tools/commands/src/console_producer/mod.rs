@@ -16,9 +16,9 @@ use anyhow::{Error, Result, bail, ensure};
 pub(crate) use arguments::ConsoleProducerArguments;
 use highwater_cluster_client::admin::{ClientProperties, Cluster, KafkaError};
 use highwater_cluster_client::producer::{Pending, Producer, ProducerConfig, Record};
+use highwater_contents::json_lines::Entry;
+use highwater_contents::json_lines::input::{Format, Reading};
 use highwater_host::clock::now_ms;
-use highwater_json_lines::Entry;
-use highwater_json_lines::input::{Format, Reading};
 use tokio::time::{Instant, timeout};
 
 use self::input::{Chunks, Input};

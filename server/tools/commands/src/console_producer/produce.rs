@@ -9,8 +9,10 @@ use bytes::Bytes;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use highwater_cluster_client::producer::Record;
-use highwater_json_lines::input::{Format, Reading};
-use highwater_json_lines::{Contents, Decimals, Encoding, Entry, Part, Reader, Target, is_export};
+use highwater_contents::json_lines::input::{Format, Reading};
+use highwater_contents::json_lines::{
+    Contents, Decimals, Encoding, Entry, Part, Reader, Target, is_export,
+};
 use serde::de::IgnoredAny;
 
 use super::encoding::{SchemaOptions, encode};

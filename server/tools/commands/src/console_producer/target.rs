@@ -5,9 +5,9 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use highwater_cluster_client::admin::{Cluster, ResourceType, requests};
 use highwater_cluster_client::producer::Producer;
+use highwater_contents::json_lines::Target;
 use highwater_diagnosis::Client;
 use highwater_host::clock::now_ms;
-use highwater_json_lines::Target;
 use highwater_subjects::{Subjects, TOPIC};
 use tokio::time::timeout;
 

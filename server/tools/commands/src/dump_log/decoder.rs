@@ -3,7 +3,7 @@
 use anyhow::{Result, anyhow, bail};
 use highwater_storage::record_batch::Record;
 
-use highwater_internal_json::{
+use highwater_contents::internal_json::{
     CoordinatorKind, CoordinatorRecord, Json, UnknownType, read_metadata_record,
     secret_metadata_record,
 };

@@ -14,7 +14,7 @@ use super::batches::{Batch, LogFile};
 use super::decoder::Decoder;
 use super::files::{absolute, base_offset};
 use super::findings::Findings;
-use highwater_internal_json::{ReadError, read_message, schemas};
+use highwater_contents::internal_json::{ReadError, read_message, schemas};
 
 /// How much is printed.
 #[derive(Debug, Clone, Copy)]

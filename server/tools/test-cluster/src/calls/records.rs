@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use highwater_fetched::FetchedBatches;
+use highwater_contents::fetched::FetchedBatches;
 use highwater_host::clock::now_ms;
 use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_storage::TopicPartition;

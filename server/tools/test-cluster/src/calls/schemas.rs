@@ -1,7 +1,7 @@
 //! Encodes and decodes the keys and values of the calls `produce` and `records` by the registry's schemas.
 
+use highwater_contents::json_lines::{Choice, Part, SchemaName, Schemas};
 use highwater_host::task::spawn_blocking;
-use highwater_json_lines::{Choice, Part, SchemaName, Schemas};
 
 use super::records::MAX_ANSWER_BYTES;
 use crate::cluster::{Cluster, in_time};

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use uuid::Uuid;
 
-use crate::Decimals;
+use crate::json_lines::Decimals;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SchemaName {

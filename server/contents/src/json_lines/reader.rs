@@ -15,7 +15,7 @@ use super::line::{Content, Line, from_base64, parse_object};
 use super::order::{Order, Position};
 use super::target::{Harm, Warning};
 use super::{Contents, Entry, Origin, Part, Target, values};
-use crate::input::{Format, Piece, Pieces, Reading, max_held_bytes};
+use crate::json_lines::input::{Format, Piece, Pieces, Reading, max_held_bytes};
 
 /// The records of a file, which is read as they are taken. The caller must stop at the first error.
 pub fn read(

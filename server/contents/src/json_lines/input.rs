@@ -9,10 +9,10 @@ use highwater_host::process_memory;
 use highwater_host::text::HAS_NUL;
 use memchr::{memchr, memchr_iter, memmem};
 
-use crate::decoding::as_utf8;
-use crate::exports::is_of_kcat;
-use crate::objects::Objects;
-use crate::{Contents, Encoding, Loader};
+use crate::json_lines::decoding::as_utf8;
+use crate::json_lines::exports::is_of_kcat;
+use crate::json_lines::objects::Objects;
+use crate::json_lines::{Contents, Encoding, Loader};
 
 const BUFFER_BYTES: usize = 128 << 10;
 /// The largest JSON object, so that one without an end does not fill the memory.
@@ -36,7 +36,7 @@ pub(crate) fn max_held_bytes() -> usize {
 pub enum Format {
     /// Lines of text, which become UTF-8.
     Text,
-    /// JSON objects, for a [`Reader`](crate::Reader). They become UTF-8, but the binary data of kcat stays as it is.
+    /// JSON objects, for a [`Reader`](crate::json_lines::Reader). They become UTF-8, but the binary data of kcat stays as it is.
     /// A piece is empty if no object ends in the line that was read, so that a call waits for one line at most.
     Json,
     /// The bytes between line feeds.

@@ -3,9 +3,9 @@ use std::sync::mpsc;
 
 use bytes::Bytes;
 
-use crate::input::{Format, Piece, Pieces, Reading};
-use crate::order::Order;
-use crate::{Contents, Entry, Reader, Target, read};
+use crate::json_lines::input::{Format, Piece, Pieces, Reading};
+use crate::json_lines::order::Order;
+use crate::json_lines::{Contents, Entry, Reader, Target, read};
 
 const TIME: i64 = 1_700_000_000_123;
 

@@ -3,9 +3,9 @@
 use anyhow::{Context as _, Result, ensure};
 use serde::de::IgnoredAny;
 
-use crate::exports::Object;
-use crate::line::{Content, Field, Line, parse_object};
-use crate::{Part, Target};
+use crate::json_lines::exports::Object;
+use crate::json_lines::line::{Content, Field, Line, parse_object};
+use crate::json_lines::{Part, Target};
 
 /// `number` is that of the line in which the text begins.
 pub(super) fn line<'a>(text: &'a str, number: u64, target: &Target) -> Result<Line<'a>> {

@@ -11,8 +11,8 @@ use serde::de::{Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
-use crate::Origin;
-use crate::exports::timestamp;
+use crate::json_lines::Origin;
+use crate::json_lines::exports::timestamp;
 
 /// The names that a line can have.
 pub(super) const FIELDS: &[&str] = &[

@@ -9,9 +9,9 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use anyhow::{Result, ensure};
 
-use crate::line::Line;
-use crate::target::{Harm, Warning};
-use crate::{Entry, Target};
+use crate::json_lines::line::Line;
+use crate::json_lines::target::{Harm, Warning};
+use crate::json_lines::{Entry, Target};
 
 const MAX_WATCHED_PARTITIONS: usize = 100_000;
 const HOW_TO_SORT: &str = "sort them by offset with a tool that changes no number and no byte. `tac FILE` reverses \

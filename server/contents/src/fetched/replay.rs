@@ -14,7 +14,7 @@ use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{FetchRequest, TopicName};
 
-use crate::FetchedBatches;
+use crate::fetched::FetchedBatches;
 
 /// The first version in which Produce and Fetch name a topic by its id, which tells a recreated topic from the old one.
 pub const BY_TOPIC_ID: i16 = 13;

@@ -7,9 +7,9 @@ use std::str::FromStr;
 
 use anyhow::{Error, Result, bail};
 
-use crate::exports::{Object, array, signatures};
-use crate::line::FIELDS;
-use crate::{Encoding, Loader};
+use crate::json_lines::exports::{Object, array, signatures};
+use crate::json_lines::line::FIELDS;
+use crate::json_lines::{Encoding, Loader};
 
 /// What the objects of a file are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

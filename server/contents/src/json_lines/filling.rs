@@ -2,8 +2,8 @@
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use crate::line::{Content, Field, FieldSchema, Original, from_base64};
-use crate::{Choice, Entry, Part, SchemaName, Target};
+use crate::json_lines::line::{Content, Field, FieldSchema, Original, from_base64};
+use crate::json_lines::{Choice, Entry, Part, SchemaName, Target};
 
 impl Target {
     pub(super) fn fill(

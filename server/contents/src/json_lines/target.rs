@@ -125,7 +125,7 @@ impl Target {
         }
     }
 
-    /// A copy with what a [`Survey`](crate::Survey) needs.
+    /// A copy with what a [`Survey`](crate::json_lines::Survey) needs.
     pub(super) fn for_survey(&self) -> Self {
         Target {
             loader: self.loader,

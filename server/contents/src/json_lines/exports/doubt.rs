@@ -1,6 +1,6 @@
 //! What a file leaves open, so that a record may differ from the one that was exported.
 
-use crate::Part;
+use crate::json_lines::Part;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Doubt {

@@ -7,9 +7,9 @@
 
 use memchr::{memchr, memchr_iter};
 
-use crate::Contents;
-use crate::exports::Object;
-use crate::line::without_layout;
+use crate::json_lines::Contents;
+use crate::json_lines::exports::Object;
+use crate::json_lines::line::without_layout;
 
 const LIST_START: &[u8] = br#"{"records":["#;
 const LIST_END: &[u8] = b"]}";

@@ -147,7 +147,7 @@ impl Decode for Decoding {
     ) -> Decoded<json_lines::Decoded> {
         let decoded = self.0.decode_unasked(subject, data, header, max_bytes)?;
         let decoded = decoded.map_err(|it| it.reason.to_string());
-        Some(decoded.map(|it| highwater_schema_files::json_lines::for_line(it, data)))
+        Some(decoded.map(|it| highwater_subjects::files::json_lines::for_line(it, data)))
     }
 }
 

@@ -43,7 +43,7 @@ use highwater_console::Console;
 use highwater_host::memory::Bound;
 use highwater_host::net::Loopback;
 use highwater_host::{system, task};
-pub use highwater_schema_files::SchemaFiles;
+pub use highwater_subjects::files::SchemaFiles;
 use highwater_web::{ConnectionLimits, WebSecurity, WebServer, WebSockets};
 use tokio::task::JoinHandle;
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use futures_util::future::BoxFuture;
 use highwater_contents::json_lines::Schemas;
-use highwater_schema_files::{CallError, Error, Options, Registry, SchemaFiles};
+use highwater_subjects::files::{CallError, Error, Options, Registry, SchemaFiles};
 use highwater_subjects::{Call, Code, Subjects};
 use parking_lot::Mutex;
 
@@ -134,7 +134,7 @@ fn startup_options() -> Options {
 }
 
 fn for_lines(subjects: Subjects) -> impl Fn() -> Box<dyn Schemas> {
-    move || highwater_schema_files::json_lines::schemas(subjects.clone())
+    move || highwater_subjects::files::json_lines::schemas(subjects.clone())
 }
 
 impl From<ApiError> for CallError {

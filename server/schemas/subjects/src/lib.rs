@@ -19,6 +19,7 @@ mod compatibility;
 mod content;
 mod deletes;
 mod error;
+pub mod files;
 mod identity;
 mod json;
 mod lists;

@@ -116,7 +116,7 @@ impl Formatter {
 fn json_line(received: &Received, [key, value]: Decodings, out: &mut dyn Write) -> Result<()> {
     let (partition, record) = (&received.partition, &received.fetched.record);
     let decoded = [(key, &record.key), (value, &record.value)].map(|(decoded, data)| {
-        let mut decoded = highwater_schema_files::json_lines::for_line(decoded?, data.as_ref()?);
+        let mut decoded = highwater_subjects::files::json_lines::for_line(decoded?, data.as_ref()?);
         decoded.json = printable::lines(&decoded.json).into_owned();
         Some(decoded)
     });

@@ -39,7 +39,7 @@ impl Work {
                 None
             })
         };
-        let schemas = subjects.map(highwater_schema_files::json_lines::schemas);
+        let schemas = subjects.map(highwater_subjects::files::json_lines::schemas);
         Ok(Target::new(&self.arguments.topic, 1, schemas))
     }
 

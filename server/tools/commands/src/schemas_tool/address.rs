@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::{ClientProperties, Cluster, NodeInfo, ResourceType};
 use highwater_config::REGISTRY_LISTENERS;
-use highwater_schema_files::Registry;
+use highwater_subjects::files::Registry;
 use serde_json::Value;
 use tokio::time::timeout;
 

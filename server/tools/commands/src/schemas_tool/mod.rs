@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use anyhow::{Result, bail, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, value_parser};
-use highwater_schema_files::{
+use highwater_subjects::files::{
     CallError, Options, Outcome, Registry, SchemaFiles, Stored, Verdict, escaped,
 };
 use highwater_subjects::{Code, Reference};

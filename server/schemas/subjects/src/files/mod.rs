@@ -8,8 +8,6 @@
 //! `orders-value.proto` imports `shop/money.proto`. That file is registered first, under the subject
 //! `shop/money.proto`, where Confluent's serializers look for it. `orders-value` then refers to its version.
 
-#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
-
 mod check;
 mod disk;
 mod error;

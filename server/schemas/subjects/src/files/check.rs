@@ -4,14 +4,14 @@ use std::collections::HashSet;
 use std::path::Path;
 
 use highwater_schema_formats::{Format, Origin, Policy, Schema, Work, check_as_protoc};
-use highwater_subjects::{Code, Level};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::error::{Cause, Result, at};
-use crate::outcome::some_of;
-use crate::rehearsal::closed_mode;
-use crate::{Checked, Outcome, Registry, SchemaFile, SchemaFiles, Stored, Verdict, escaped};
+use crate::files::error::{Cause, Result, at};
+use crate::files::outcome::some_of;
+use crate::files::rehearsal::closed_mode;
+use crate::files::{Checked, Outcome, Registry, SchemaFile, SchemaFiles, Stored, Verdict, escaped};
+use crate::{Code, Level};
 
 /// How files are compared and registered.
 #[derive(Debug, Clone, Copy, Default)]

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use highwater_schema_formats::{Format, Import, Names, Origin, Schema};
 use serde_json::{Map, Value};
 
-use crate::disk::{self, Source, below, folder_of, real};
-use crate::error::{Cause, Result, at};
-use crate::format::{Extension, may_be_avro};
-use crate::json_file::{Export, Meaning};
-use crate::outcome::some_of;
-use crate::search::Search;
+use crate::files::disk::{self, Source, below, folder_of, real};
+use crate::files::error::{Cause, Result, at};
+use crate::files::format::{Extension, may_be_avro};
+use crate::files::json_file::{Export, Meaning};
+use crate::files::outcome::some_of;
+use crate::files::search::Search;
 
 const MAX_DEPTH: usize = 200;
 

@@ -6,8 +6,9 @@ use highwater_contents::json_lines::{
     self as json_lines, Choice, Encoded, Origin, SchemaName, Schemas,
 };
 use highwater_schema_formats::{Checked, Spelling};
-use highwater_subjects::{Decoded, Decoder, Encoder, Subjects};
 use serde_json::Value;
+
+use crate::{Decoded, Decoder, Encoder, Subjects};
 
 /// How many parsed schemas are kept.
 const MAX_ENCODERS: usize = 256;

@@ -1,10 +1,10 @@
 //! Tells apart what a file of JSON can hold: a schema, a registry's export of one, or data.
 
-use highwater_subjects::{Reference, VERSION_KEY};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::error::Cause;
+use crate::files::error::Cause;
+use crate::{Reference, VERSION_KEY};
 
 const TYPES: [&str; 7] = [
     "array", "boolean", "integer", "null", "number", "object", "string",

@@ -5,10 +5,10 @@ use std::pin::{Pin, pin};
 use std::sync::Mutex;
 use std::task::{self, Poll, Waker};
 
-use highwater_subjects::{Allowance, Cache, Call, Context, Effort, Level, Subjects};
 use tempfile::TempDir;
 
 use super::*;
+use crate::{Allowance, Cache, Call, Context, Effort, Level, Subjects};
 
 #[derive(Default)]
 struct InMemory(Mutex<Subjects>);

@@ -6,8 +6,8 @@ use std::collections::{HashMap, HashSet};
 use highwater_schema_formats::{Format, Names, Relation};
 use serde::Deserialize;
 
-use crate::error::Result;
-use crate::{Checked, Options, Outcome, Registry, SchemaFiles, Stored, Verdict, escaped};
+use crate::files::error::Result;
+use crate::files::{Checked, Options, Outcome, Registry, SchemaFiles, Stored, Verdict, escaped};
 
 #[derive(Deserialize)]
 struct Listed {

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::CallError;
+use crate::files::CallError;
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -74,7 +74,7 @@ pub(crate) enum Cause {
     #[error("{0}. The files before it are registered; repeating the registration adds the rest")]
     Interrupted(Box<Cause>),
     #[error(transparent)]
-    Rule(#[from] highwater_subjects::Error),
+    Rule(#[from] crate::Error),
     #[error(transparent)]
     Registry(#[from] CallError),
 }

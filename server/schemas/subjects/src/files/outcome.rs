@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::SchemaFile;
+use crate::files::SchemaFile;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Verdict {

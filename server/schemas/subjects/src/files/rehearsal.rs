@@ -1,11 +1,11 @@
 //! Finds out, before the first change, what a registry would refuse although it is compatible.
 
-use highwater_subjects::{Allowance, Cache, Call, Context, Effort, Level, Subjects};
 use serde_json::Value;
 
-use crate::disk::MAX_FILE_BYTES;
-use crate::error::Cause;
-use crate::{Registry, SchemaFile, SchemaFiles, escaped};
+use crate::files::disk::MAX_FILE_BYTES;
+use crate::files::error::Cause;
+use crate::files::{Registry, SchemaFile, SchemaFiles, escaped};
+use crate::{Allowance, Cache, Call, Context, Effort, Level, Subjects};
 
 const MEMORY_BYTES: usize = 1 << 30;
 

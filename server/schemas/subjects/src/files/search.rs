@@ -4,12 +4,12 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 use highwater_schema_formats::{Format, Names};
-use highwater_subjects::Reference;
 use percent_encoding::percent_decode_str;
 
-use crate::disk::{self, Source, folder_of, or_current, real};
-use crate::error::{Cause, Result};
-use crate::format::Extension;
+use crate::Reference;
+use crate::files::disk::{self, Source, folder_of, or_current, real};
+use crate::files::error::{Cause, Result};
+use crate::files::format::Extension;
 
 pub(crate) struct Search {
     /// The folders to look in, besides that of the file that refers.

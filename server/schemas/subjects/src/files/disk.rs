@@ -8,9 +8,9 @@ use highwater_host::fs;
 use highwater_host::text::decode_mostly_utf8;
 use highwater_schema_formats::{Format, Names};
 
-use crate::error::{Cause, Result, at};
-use crate::format::{Extension, detect, is_meant_as_avro};
-use crate::json_file::Export;
+use crate::files::error::{Cause, Result, at};
+use crate::files::format::{Extension, detect, is_meant_as_avro};
+use crate::files::json_file::Export;
 
 /// The most that a registry takes in one request.
 pub(crate) const MAX_FILE_BYTES: u64 = 8 << 20;

@@ -3,10 +3,11 @@
 use std::fmt::Display;
 use std::pin::Pin;
 
-use highwater_subjects::{Code, Reference};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+
+use crate::{Code, Reference};
 
 /// Confluent's API, over HTTP or within a broker.
 pub trait Registry: Sync {

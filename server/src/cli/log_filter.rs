@@ -14,7 +14,6 @@ use tracing_subscriber::layer::{Context, Layer};
 /// The loggers that there are before anything is logged. A module joins them when it first has a line to log.
 const LOGGERS: &[&str] = &[
     "highwater_assembly",
-    "highwater_authorizer",
     "highwater_broker",
     "highwater_cluster_client",
     "highwater_config",
@@ -23,7 +22,6 @@ const LOGGERS: &[&str] = &[
     "highwater_coordinator",
     "highwater_groups",
     "highwater_host",
-    "highwater_metadata",
     "highwater_network",
     "highwater_peer",
     "highwater_records",

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_authorizer::{Purpose, Resource};
 use highwater_cluster::{ClusterImage, TopicImage};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_coordinator::partition_for;
 use highwater_diagnosis::{Query, Report};
 use highwater_network::{ANONYMOUS, Proof, RequestContext, Session};

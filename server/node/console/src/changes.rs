@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_authorizer::Resource;
 use highwater_cluster::{ClusterImage, ResourceType};
+use highwater_controller::authorizer::Resource;
 use highwater_host::{clock, random};
 use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_storage::{BrokerId, TopicId};

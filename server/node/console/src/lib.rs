@@ -33,9 +33,9 @@ mod transactions;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use highwater_authorizer::Authorizer;
 use highwater_config::{Budget, DynamicConfig};
 use highwater_controller::ControllerHandle;
+use highwater_controller::authorizer::Authorizer;
 use highwater_peer::connections::Connections;
 use highwater_peer::controller_channel::LocalController;
 use highwater_web::rows::Rows;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_peer::offsets::{Answer, TopicPartitions, list_offsets, log_ends, of_replicas};
 use highwater_storage::BrokerId;
 use highwater_wire::client::requests::{EARLIEST, LATEST};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use highwater_authorizer::Resource;
 use highwater_cluster::topic_name::is_internal;
 use highwater_contents::json_lines;
+use highwater_controller::authorizer::Resource;
 use kafka_protocol::messages::ApiKey;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! ACLs, SCRAM users and quotas, as Kafka's requests describe them: without keys or salts.
 
-use highwater_authorizer::Resource;
 use highwater_cluster::acls::{Operation, PatternType, Permission, ResourceType};
+use highwater_controller::authorizer::Resource;
 use kafka_protocol::messages::{
     ApiKey, DescribeAclsRequest, DescribeClientQuotasRequest, DescribeUserScramCredentialsRequest,
 };

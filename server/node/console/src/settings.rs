@@ -1,7 +1,7 @@
 //! The settings of a topic, a group or a broker, and a broker's log directories.
 
-use highwater_authorizer::Resource;
 use highwater_cluster::ResourceType;
+use highwater_controller::authorizer::Resource;
 use highwater_wire::client::requests;
 use kafka_protocol::messages::{ApiKey, DescribeLogDirsRequest};
 use serde::Deserialize;

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::{DynamicConfig, InitialTopic};
+use highwater_controller::metadata::MetadataPublisher;
 use highwater_host::{clock, task};
-use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::lowered::Wanted;
 use highwater_replication::runtime::outage::CONTROLLER_WAIT;
 use highwater_storage::tags::WANTED_TAG;

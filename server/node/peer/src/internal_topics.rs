@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use highwater_config::{BrokerConfig, DynamicConfig};
+use highwater_controller::metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_host::clock;
-use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::lowered::{Wanted, is_lowered};
 use highwater_replication::cluster::topic_name::{

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use highwater_config::{DynamicConfig, StaticConfig};
+use highwater_controller::metadata::MetadataPublisher;
 use highwater_controller::{ControllerHandle, ControllerNode};
-use highwater_metadata::MetadataPublisher;
 use highwater_network::NetworkMetrics;
 use highwater_replication::cluster::records::{Endpoint, FeatureRange, TopicRecord};
 use highwater_replication::cluster::registration::{

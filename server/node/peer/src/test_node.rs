@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use highwater_controller::{ControllerHandle, QuorumView};
-use highwater_metadata::{
+use highwater_controller::metadata::{
     MetadataPublisher, MetadataReplica, MetadataSubscriber, metadata_log_config, metadata_topic_id,
     metadata_topic_partition,
 };
+use highwater_controller::{ControllerHandle, QuorumView};
 use highwater_storage::{LogManager, LogManagerSettings};
 use tempfile::TempDir;
 

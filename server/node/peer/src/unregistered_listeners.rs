@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use highwater_config::DynamicConfig;
-use highwater_metadata::MetadataSubscriber;
+use highwater_controller::metadata::MetadataSubscriber;
 use highwater_replication::cluster::ClusterImage;
 use parking_lot::Mutex;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use highwater_authorizer::Authorizer;
 use highwater_controller::ControllerHandle;
+use highwater_controller::authorizer::Authorizer;
 use highwater_host::memory::NodeMemory;
 use highwater_network::StopFlag;
 use highwater_peer::transactions::{MarkerWriter, TxnVerifier};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use highwater_metadata::MetadataPublisher;
+use highwater_controller::metadata::MetadataPublisher;
 use highwater_replication::cluster::ClusterImage;
 use parking_lot::Mutex;
 

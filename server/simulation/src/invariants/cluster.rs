@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use highwater_metadata::metadata_topic_partition;
+use highwater_controller::metadata::metadata_topic_partition;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::{BrokerId, TopicPartition};
 

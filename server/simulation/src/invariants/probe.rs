@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use highwater_broker::broker::Broker;
 use highwater_config::BrokerConfig;
+use highwater_controller::metadata::MetadataSubscriber;
 use highwater_controller::{QuorumServer, QuorumVote};
-use highwater_metadata::MetadataSubscriber;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::offset_watch::Registration;
 use highwater_replication::runtime::partition::Partition;

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use highwater_controller::metadata::{
+    MetadataReplica, metadata_log_config, metadata_topic_id, metadata_topic_partition, snapshot,
+};
 use highwater_controller::{is_rebuilt, mark_rebuilt, replay_quorum_log};
 use highwater_host::clock::now_ms;
 use highwater_host::fs::{create_dir, sync_dir};
-use highwater_metadata::{
-    MetadataReplica, metadata_log_config, metadata_topic_id, metadata_topic_partition, snapshot,
-};
 use highwater_storage::log_manager::check_link;
 use highwater_storage::{Log, LogManager, LogManagerSettings, MetaProperties, StorageError};
 

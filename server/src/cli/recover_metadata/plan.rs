@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
-use highwater_metadata::History;
+use highwater_controller::metadata::History;
 use highwater_replication::cluster::log_ends::log_ends_feature;
 use highwater_replication::cluster::rebuilds::PRODUCER_ID_GAP;
 use highwater_replication::cluster::records::{PartitionRecord, ProducerIdsRecord};

@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use highwater_authorizer::{Operation, ResourceType};
+use highwater_controller::authorizer::{Operation, ResourceType};
 use highwater_controller::{QUORUM_API_KEY, QuorumServer};
 use highwater_diagnosis::Rejection;
 use highwater_diagnosis::text::OLD_CLIENT_REMEDY;
@@ -142,7 +142,7 @@ fn unsupported_version(ctx: &RequestContext, entry: &ApiEntry) -> Dispatched {
 
 /// Whether a request is one that only the cluster's nodes send, and comes from somebody who may.
 fn is_of_cluster(broker: &Broker, ctx: &RequestContext) -> bool {
-    let line = highwater_authorizer::line(ctx.api_key);
+    let line = highwater_controller::authorizer::line(ctx.api_key);
     let right = line.and_then(|line| line.for_request(ctx.listener.kind, ctx.api_version));
     right.is_some_and(|right| right.operation == Operation::ClusterAction)
         && broker.authorizer.allows_quietly(

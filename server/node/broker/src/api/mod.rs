@@ -1,7 +1,7 @@
 //! The Kafka APIs: one folder per family, and in it one file per API under its Kafka name.
 //!
 //! To add an API, write `<family>/<kafka_api_name>.rs` with a `handle` function, declare the module in `<family>/mod.rs`
-//! and add one line to the table there, and one to the table of rights in `highwater_authorizer`.
+//! and add one line to the table there, and one to the table of rights in `highwater_controller::authorizer`.
 //! Dispatch and ApiVersions are derived from the tables. A handler gets its part
 //! of the broker (`from_broker.rs` lists them), the [`RequestContext`] and the decoded request.
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use highwater_authorizer::denial_text;
+use highwater_controller::authorizer::denial_text;
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;

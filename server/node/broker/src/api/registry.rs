@@ -118,7 +118,7 @@ mod tests {
     fn every_api_that_is_served_has_its_rights_and_can_be_refused() {
         for kind in [ListenerKind::Broker, ListenerKind::Controller] {
             for entry in apis(kind) {
-                let line = highwater_authorizer::line(entry.key);
+                let line = highwater_controller::authorizer::line(entry.key);
                 let line = line.unwrap_or_else(|| panic!("{} has no rights", entry.name));
                 assert_eq!(line.api, entry.name);
                 let is_gated = line.for_request(kind, entry.max_version).is_some();
@@ -129,7 +129,8 @@ mod tests {
                 );
             }
         }
-        let quorum = highwater_authorizer::line(highwater_controller::QUORUM_API_KEY).unwrap();
+        let quorum =
+            highwater_controller::authorizer::line(highwater_controller::QUORUM_API_KEY).unwrap();
         assert!(quorum.for_request(ListenerKind::Controller, 0).is_some());
     }
 

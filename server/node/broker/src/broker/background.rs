@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use highwater_config::{BrokerConfig, DynamicConfig};
+use highwater_controller::metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_host::clock::now_ms;
 use highwater_host::{clock, task};
-use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::cluster::full_disks::MEASURE_INTERVAL_MS;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use parking_lot::Mutex;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_authorizer::Authorizer;
 use highwater_config::{Budget, DynamicConfig};
+use highwater_controller::authorizer::Authorizer;
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_coordinator::StateBudget;
 use highwater_host::memory::{Account, Growth};

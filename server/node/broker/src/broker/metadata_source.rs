@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use highwater_config::{BrokerConfig, QuorumVoter};
+use highwater_controller::metadata::{MetadataPublisher, MetadataReplica};
 use highwater_controller::{
     Controller, ControllerBackground, ControllerHandle, ControllerNode, ControllerSettings,
     QuorumSettings, QuorumView, replication_defaults, sweep_deleted_users,
 };
 use highwater_host::task;
-use highwater_metadata::{MetadataPublisher, MetadataReplica};
 use highwater_peer::controller_registration::keep_registered;
 use highwater_peer::observer::MetadataObserver;
 use highwater_peer::outranked_settings::warn_of_outranked_settings;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use highwater_controller::ControllerError;
-use highwater_metadata::MetadataError;
+use highwater_controller::metadata::MetadataError;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_storage::StorageError;
 

@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_controller::metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_host::clock::{self, Instant};
-use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_replication::cluster::topic_rules::ReplicationDefaults;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage, ConfigResource, ResourceType};
 use highwater_replication::runtime::log_names;

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::{BrokerConfig, DynamicConfig, QuorumVoter, SecurityProtocol};
+use highwater_controller::metadata::{
+    MetadataReplica, MetadataSubscriber, metadata_log_config, metadata_topic_id,
+    metadata_topic_partition,
+};
 use highwater_controller::supported_features;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::replicated_log::ReplicatedOffsetsLog;
 use highwater_host::clock::now_ms;
 use highwater_host::{clock, fs, random};
-use highwater_metadata::{
-    MetadataReplica, MetadataSubscriber, metadata_log_config, metadata_topic_id,
-    metadata_topic_partition,
-};
 use highwater_network::{Listener, ListenerKind, NetworkSettings};
 use highwater_replication::cluster::log_ends::log_ends_feature;
 use highwater_replication::cluster::records::Endpoint;

@@ -5,8 +5,8 @@
 
 use std::path::{Path, PathBuf};
 
+use highwater_controller::metadata::Survey;
 use highwater_controller::supported_features;
-use highwater_metadata::Survey;
 use highwater_replication::cluster::image::METADATA_VERSION_FEATURE;
 use highwater_storage::MetaProperties;
 use highwater_storage::log_manager::QUORUM_LOG;

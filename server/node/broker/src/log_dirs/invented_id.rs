@@ -9,8 +9,8 @@ use std::path::PathBuf;
 use futures_util::future::join_all;
 use highwater_config::BrokerConfig;
 use highwater_controller::is_listening;
+use highwater_controller::metadata::Survey;
 use highwater_host::fs;
-use highwater_metadata::Survey;
 use highwater_storage::log_manager::is_in_use;
 use highwater_storage::{LogManagerSettings, MetaProperties};
 

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 #[doc(hidden)]
 pub use apache_kafka::refuse_unsupported;
-use highwater_metadata::{Survey, metadata_topic_partition};
+use highwater_controller::metadata::{Survey, metadata_topic_partition};
 use highwater_storage::log_manager::{check_link, is_same_dir};
 use highwater_storage::{
     LogManager, LogManagerSettings, MetaProperties, StorageError, TopicId, UnusableLogDir,

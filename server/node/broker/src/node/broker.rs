@@ -3,8 +3,8 @@
 use std::future::Future;
 use std::sync::Arc;
 
-use highwater_authorizer::Authorizer;
 use highwater_config::{DynamicConfig, MetricsConfig};
+use highwater_controller::authorizer::Authorizer;
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_diagnosis::replicas::Watch;
 use highwater_groups::GroupCoordinator;

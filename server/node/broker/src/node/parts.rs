@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use highwater_authorizer::Authorizer;
 use highwater_config::DynamicConfig;
+use highwater_controller::authorizer::Authorizer;
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_groups::GroupCoordinator;
 use highwater_network::StopFlag;

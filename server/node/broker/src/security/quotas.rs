@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, ToSocketAddrs as _};
 use std::sync::Arc;
 
-use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
+use highwater_controller::metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_network::{AddressRates, NetworkSettings};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::quotas::{CLIENT_ID, CONNECTION_CREATION_RATE, IP, USER};

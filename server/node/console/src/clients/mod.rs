@@ -5,7 +5,7 @@ mod reports;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::text::clip;
 use highwater_diagnosis::{ConnectedClient, Query, Report};
 use highwater_doctor::{

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use highwater_authorizer::Resource;
 use highwater_cluster::image::STREAMS_VERSION_FEATURE;
 use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
+use highwater_controller::authorizer::Resource;
 use highwater_peer::offsets::TopicPartitions;
 use highwater_storage::BrokerId;
 use highwater_web::PARTITIONS_PER_PAGE;

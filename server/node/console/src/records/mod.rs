@@ -18,10 +18,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use highwater_authorizer::Resource;
 use highwater_config::Budget;
 use highwater_contents::fetched::aborted;
 use highwater_contents::search::{Place, Search};
+use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::transport::unobserved;
 use highwater_host::{clock, random, task};
 use highwater_storage::BrokerId;

@@ -16,13 +16,13 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use highwater_controller::metadata::{
+    MetadataError, MetadataPublisher, MetadataReplica, RECOVERY_HINT, SnapshotId,
+};
 use highwater_controller::{QuorumView, Reserve, VoterSet};
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock::{self, Instant, now_ms};
 use highwater_host::task;
-use highwater_metadata::{
-    MetadataError, MetadataPublisher, MetadataReplica, RECOVERY_HINT, SnapshotId,
-};
 use highwater_replication::cluster::ClusterDelta;
 use highwater_storage::tags::VOTERS_TAG;
 use highwater_wire::client::{Backoff, Client, ClientConfig};

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use highwater_metadata::{ControllerHistory, SnapshotId};
+use highwater_controller::metadata::{ControllerHistory, SnapshotId};
 use highwater_replication::cluster::topic_name::{
     CLUSTER_METADATA_TOPIC, CLUSTER_METADATA_TOPIC_ID,
 };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_controller::ControllerNode;
-use highwater_metadata::MetadataSubscriber;
+use highwater_controller::metadata::MetadataSubscriber;
 use highwater_replication::cluster::records::{
     BeginTransactionRecord, EndTransactionRecord, TopicRecord,
 };
@@ -210,9 +210,10 @@ fn snapshot_of(dir: &std::path::Path, topics: &[&str]) -> (SnapshotId, Bytes) {
     let last_offset = records.len() as i64 - 1;
     let image = ClusterImage::empty(CLUSTER_ID);
     let (image, _) = image.apply(&records, last_offset, 1).unwrap();
-    let mut history = highwater_metadata::History::default();
+    let mut history = highwater_controller::metadata::History::default();
     history.push(1, 0, last_offset + 1);
-    let id = highwater_metadata::snapshot::write(dir, &image, &history, NOW_MS, NOW_MS).unwrap();
+    let id = highwater_controller::metadata::snapshot::write(dir, &image, &history, NOW_MS, NOW_MS)
+        .unwrap();
     let content = std::fs::read(id.path(dir)).unwrap();
     (id, content.into())
 }
@@ -290,7 +291,7 @@ async fn a_long_log_is_replaced_by_a_snapshot() {
 #[test]
 fn a_log_without_epochs_is_continued_in_the_epoch_of_its_snapshot() {
     let (_node, mut replica) = TestNode::new(Vec::new());
-    let batch = highwater_metadata::data_batch(&[topic("a")], 0, 3, NOW_MS).unwrap();
+    let batch = highwater_controller::metadata::data_batch(&[topic("a")], 0, 3, NOW_MS).unwrap();
     replica.append(&batch, 3, NOW_MS).unwrap();
     replica.write_snapshot(NOW_MS).unwrap();
     replica.log().truncate_fully_and_start_at(1).unwrap();

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_config::DynamicConfig;
+use highwater_controller::metadata::MetadataPublisher;
 use highwater_error_code::ErrorCode;
 use highwater_host::{clock, task};
-use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::image::DEAD_LETTER_TOPIC_KEY;
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
 use highwater_replication::runtime::partition::AppendOptions;

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use highwater_config::BrokerConfig;
+use highwater_controller::metadata::MetadataPublisher;
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
-use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
 use highwater_replication::runtime::partition::{Partition, PartitionView, RoleView};
 use highwater_replication::runtime::replica_manager::ReplicaManager;

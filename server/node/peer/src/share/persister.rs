@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::BrokerConfig;
+use highwater_controller::metadata::MetadataPublisher;
 use highwater_host::clock;
-use highwater_metadata::MetadataPublisher;
 use highwater_network::StopFlag;
 use highwater_replication::cluster::topic_name::SHARE_GROUP_STATE_TOPIC;
 use highwater_share::{

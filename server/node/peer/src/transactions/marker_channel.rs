@@ -14,8 +14,8 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use highwater_config::BrokerConfig;
+use highwater_controller::metadata::MetadataPublisher;
 use highwater_host::random;
-use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
 use highwater_storage::{BrokerId, TopicPartition};
 use highwater_transactions::{

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::DynamicConfig;
+use highwater_controller::metadata::MetadataPublisher;
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
-use highwater_metadata::MetadataPublisher;
 use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::Partition;

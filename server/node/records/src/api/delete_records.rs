@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_host::task;

@@ -1,6 +1,6 @@
 //! DescribeProducers: the idempotent and transactional producers that a replica knows (KIP-664).
 
-use highwater_authorizer::{Resource, denial_text};
+use highwater_controller::authorizer::{Resource, denial_text};
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_network::{Draft, RequestContext};

@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;

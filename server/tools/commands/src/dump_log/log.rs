@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Result, anyhow, bail};
-use highwater_metadata::SnapshotId;
+use highwater_controller::metadata::SnapshotId;
 use highwater_storage::record_batch::{
     BatchHeader, ControlRecord, NO_SEQUENCE, Record, increment_sequence, verify_crc,
 };

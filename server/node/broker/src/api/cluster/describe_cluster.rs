@@ -1,7 +1,7 @@
 //! DescribeCluster: the brokers, over the listener that the client came in on; on a controller's listener the
 //! controllers (KIP-919). It also carries the report for `highwater doctor`.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::transport;
 use highwater_network::{Draft, ListenerKind, RequestContext};
 use highwater_replication::cluster::ClusterImage;

@@ -1,6 +1,6 @@
 //! On what a client needs its right to describe or to change a configuration.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_replication::cluster::ResourceType;
 
 /// Brokers, their loggers and client metrics belong to the cluster.

@@ -1,7 +1,7 @@
 //! The loggers of a node (KIP-412). Their levels are not stored, and the node that is asked changes them itself.
 
-use highwater_authorizer::{Purpose, Resource};
 use highwater_config::log_levels::{Level, LogLevels, ROOT};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_network::{ListenerKind, RequestContext};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;

@@ -6,10 +6,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use highwater_controller::metadata;
+use highwater_controller::metadata::{ControllerHistory, MetadataLog};
 use highwater_error_code::ErrorCode;
 use highwater_host::{clock, task};
-use highwater_metadata as metadata;
-use highwater_metadata::{ControllerHistory, MetadataLog};
 use highwater_network::RequestContext;
 use highwater_storage::tags::{HISTORY_TAG, VOTERS_TAG};
 use highwater_storage::{LeaderEpoch, Log, ReadError};

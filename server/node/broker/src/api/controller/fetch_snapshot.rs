@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use highwater_controller::metadata;
+use highwater_controller::metadata::SnapshotSlice;
 use highwater_host::task;
-use highwater_metadata as metadata;
-use highwater_metadata::SnapshotSlice;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use kafka_protocol::ResponseError;

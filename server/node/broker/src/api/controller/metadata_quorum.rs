@@ -1,8 +1,8 @@
 //! What Fetch and FetchSnapshot on the metadata log share: who may be asked, and who leads.
 
 use highwater_controller::ControllerNode;
+use highwater_controller::metadata::metadata_topic_id;
 use highwater_host::clock;
-use highwater_metadata::metadata_topic_id;
 use highwater_storage::TopicId;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;

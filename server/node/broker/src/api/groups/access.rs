@@ -1,6 +1,6 @@
 //! Whether a request for a consumer, a share or a Streams group may be served.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::GroupType;
 use highwater_groups::state::Refusal;
 use highwater_network::RequestContext;

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use highwater_authorizer::{Authorizer, Resource};
+use highwater_controller::authorizer::{Authorizer, Resource};
 use highwater_groups::state::{CommitOutcome, OffsetToCommit};
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, TopicImage};

@@ -1,6 +1,6 @@
 //! ConsumerGroupDescribe (key 69): the epochs of consumer groups, and what their members own and shall own.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::GroupType;
 use highwater_groups::state::{
     ConsumerGroupDescription, ConsumerMemberDescription, DescribedPartitions, Refusal,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use highwater_authorizer::{Purpose, Resource};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_groups::GroupType;
 use highwater_groups::MemberId;
 use highwater_groups::state::{ConsumerHeartbeat, HeartbeatReply, Refusal, VisibleTopics};

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::runtime::Answer;
 use highwater_network::RequestContext;
 use highwater_wire::messages::delete_groups_response::DeletableGroupResult;

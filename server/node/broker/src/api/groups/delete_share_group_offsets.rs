@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::GroupType;
 use highwater_groups::state::Refusal;
 use highwater_network::RequestContext;

@@ -1,6 +1,6 @@
 //! DescribeGroups (key 15): the members of groups and what they own.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::state::{GroupDescription, MemberDescription};
 use highwater_network::{Draft, RequestContext};

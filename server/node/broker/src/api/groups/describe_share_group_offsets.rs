@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::{FutureExt, join_all};
-use highwater_authorizer::{Purpose, Resource};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_groups::GroupType;
 use highwater_groups::state::Refusal;
 use highwater_groups::{Partitions, by_topic};

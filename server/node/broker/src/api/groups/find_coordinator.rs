@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::FutureExt;
-use highwater_authorizer::{Purpose, Resource, denial_text};
+use highwater_controller::authorizer::{Purpose, Resource, denial_text};
 use highwater_diagnosis::{About, Address, What};
 use highwater_groups::OFFSETS_TOPIC;
 use highwater_network::RequestContext;

@@ -1,6 +1,6 @@
 //! Heartbeat (key 12): a member reports that it is alive, and learns of rebalances.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_network::RequestContext;
 use highwater_wire::Reply;
 use kafka_protocol::messages::{HeartbeatRequest, HeartbeatResponse};

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use bytes::Bytes;
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::text::clip;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::runtime::Answer;

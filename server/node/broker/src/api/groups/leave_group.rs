@@ -1,6 +1,6 @@
 //! LeaveGroup (key 13): members go, one by itself or several at an administrator's request.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::state::{CommitOutcome, LeavingMember};
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use highwater_authorizer::{Purpose, Resource};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_groups::runtime;
 use highwater_network::{Draft, RequestContext};
 use highwater_wire::Reply;

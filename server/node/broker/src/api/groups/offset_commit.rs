@@ -1,6 +1,6 @@
 //! OffsetCommit (key 8): a group, or a consumer by itself, says how far it has come.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::shared_text;
 use highwater_groups::state::{CommitRequest, OffsetToCommit};
 use highwater_network::RequestContext;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::state::CommitOutcome;
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use highwater_authorizer::{Authorizer, Purpose, Resource};
+use highwater_controller::authorizer::{Authorizer, Purpose, Resource};
 use highwater_diagnosis::groups::GroupEvent;
 use highwater_diagnosis::{About, What};
 use highwater_groups::state::{CommittedOffset, TopicOffsets};

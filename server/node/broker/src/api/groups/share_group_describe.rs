@@ -1,6 +1,6 @@
 //! ShareGroupDescribe (key 77): the epochs of share groups, and the partitions of their members.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::GroupType;
 use highwater_groups::state::{ConsumerGroupDescription, ConsumerMemberDescription, Refusal};
 use highwater_network::{Draft, RequestContext};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use highwater_authorizer::Resource;
 use highwater_config::streams::STICKY_ASSIGNOR;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::GroupType;
 use highwater_groups::state::{
     self, Refusal, StreamsGroupDescription, StreamsMemberDescription, TaskOffsets, Tasks,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use highwater_authorizer::{Authorizer, Purpose, Resource};
+use highwater_controller::authorizer::{Authorizer, Purpose, Resource};
 use highwater_groups::state::TopicInfo;
 use highwater_network::RequestContext;
 use highwater_peer::auto_topics::AutoTopicCreation;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::state::{SyncReply, SyncRequest};
 use highwater_network::RequestContext;
 use highwater_wire::{Reply, ResponseBody};

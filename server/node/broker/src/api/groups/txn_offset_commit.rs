@@ -1,6 +1,6 @@
 //! TxnOffsetCommit (key 28): a producer commits a group's offsets as part of its transaction.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::offsets_log::transactional_error;
 use highwater_groups::runtime::Answer;
 use highwater_groups::shared_text;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_authorizer::{Operation, ResourceType};
+use highwater_controller::authorizer::{Operation, ResourceType};
 use highwater_controller::scram_record;
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;

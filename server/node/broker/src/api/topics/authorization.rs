@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-use highwater_authorizer::Authorizer;
+use highwater_controller::authorizer::Authorizer;
 
 /// Removes the entries that `refusal` has an answer for, and returns those answers. Entries with the same key stay
 /// unjudged: the controller's rules refuse them as duplicates, whoever asks and whatever exists.

@@ -1,6 +1,6 @@
 //! CreatePartitions: more partitions for topics that exist.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;

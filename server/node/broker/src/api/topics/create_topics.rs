@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use highwater_authorizer::{Purpose, Resource};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_controller::{ServerConfigRules, topic_defaults};
 use highwater_diagnosis::About;
 use highwater_network::{ListenerKind, RequestContext};

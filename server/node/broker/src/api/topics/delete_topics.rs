@@ -1,6 +1,6 @@
 //! DeleteTopics: by name or, from version 6, by id.
 
-use highwater_authorizer::{Purpose, Resource};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_diagnosis::About;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ClusterError;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-use highwater_authorizer::{Authorizer, Purpose, Resource};
+use highwater_controller::authorizer::{Authorizer, Purpose, Resource};
 use highwater_diagnosis::About;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage, topic_name};

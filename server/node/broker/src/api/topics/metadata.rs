@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use highwater_authorizer::{Authorizer, Purpose, Resource};
+use highwater_controller::authorizer::{Authorizer, Purpose, Resource};
 use highwater_diagnosis::{About, Address, What};
 use highwater_network::RequestContext;
 use highwater_records::advertised::node;

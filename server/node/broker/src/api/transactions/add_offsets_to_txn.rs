@@ -1,6 +1,6 @@
 //! AddOffsetsToTxn (key 25): adds a group's partition of `__consumer_offsets` to a transaction.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_groups::OFFSETS_TOPIC;
 use highwater_network::RequestContext;
 use highwater_storage::TopicPartition;

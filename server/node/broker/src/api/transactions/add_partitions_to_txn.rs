@@ -1,6 +1,6 @@
 //! AddPartitionsToTxn (key 24): a client adds partitions to its transaction, or their leader adds or verifies them.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_network::RequestContext;
 use highwater_peer::transactions::{inherited_of, positions_of};
 use highwater_replication::cluster::topic_name::is_internal;

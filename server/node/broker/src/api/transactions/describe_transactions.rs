@@ -1,6 +1,6 @@
 //! DescribeTransactions (key 65): the producer and the latest transaction of transactional ids.
 
-use highwater_authorizer::{Purpose, Resource};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_diagnosis::About;
 use highwater_network::{Draft, RequestContext};
 use highwater_transactions::TransactionMetadata;

@@ -1,6 +1,6 @@
 //! EndTxn (key 26): commits or aborts a transaction.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_network::RequestContext;
 use highwater_transactions::{Answer, EPOCH_PER_TRANSACTION, ProducerIdAndEpoch};
 use highwater_wire::Reply;

@@ -1,6 +1,6 @@
 //! InitProducerId (key 22): an id and an epoch for an idempotent or a transactional producer.
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::{About, What};
 use highwater_network::RequestContext;
 use highwater_transactions::{Answer, ProducerIdAndEpoch, ProducerIdSource};

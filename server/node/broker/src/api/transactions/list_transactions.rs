@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use highwater_authorizer::{Purpose, Resource};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_host::clock::now_ms;
 use highwater_network::{Draft, RequestContext};
 use highwater_transactions::TransactionState;

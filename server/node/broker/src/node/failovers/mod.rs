@@ -12,8 +12,8 @@ mod rules;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use highwater_controller::metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_host::clock;
-use highwater_metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_network::RequestContext;
 use highwater_records::Timing;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use highwater_metadata::{SnapshotId, data_batch};
+use highwater_controller::metadata::{SnapshotId, data_batch};
 use highwater_replication::cluster::MetadataRecord;
 use highwater_storage::record_batch::Batches;
 use highwater_wire::client::fake_node::{FakeNode, Received};

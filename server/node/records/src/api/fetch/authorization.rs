@@ -1,6 +1,6 @@
 //! Which partitions of a fetch the client may not read. The partitions of a session are checked again in every fetch.
 
-use highwater_authorizer::{Purpose, Resource};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_network::RequestContext;
 use kafka_protocol::ResponseError;
 

@@ -1,6 +1,6 @@
 //! Which entries of a produce request the client may not write.
 
-use highwater_authorizer::{Purpose, Resource};
+use highwater_controller::authorizer::{Purpose, Resource};
 use highwater_network::RequestContext;
 use kafka_protocol::messages::ProduceRequest;
 

@@ -5,7 +5,7 @@
 //! Only brokers may send it, because a writer that waits for its turn holds up the others.
 
 use bytes::{Buf as _, BufMut as _};
-use highwater_authorizer::{Authorizer, Purpose, Resource};
+use highwater_controller::authorizer::{Authorizer, Purpose, Resource};
 use highwater_network::RequestContext;
 pub use highwater_replication::state::conditional::Condition;
 use highwater_storage::tags::CONDITION_TAG;

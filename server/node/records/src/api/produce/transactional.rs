@@ -1,7 +1,7 @@
 //! Verifies with the coordinator, before any append, that the partitions of transactional batches are part of their
 //! transaction (KIP-890).
 
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_network::RequestContext;
 use highwater_peer::transactions::TxnWrite;
 use highwater_storage::record_batch::BatchHeader;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::select_all;
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_error_code::ErrorCode;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;

@@ -8,7 +8,7 @@ pub mod share_fetch;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
-use highwater_authorizer::Resource;
+use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;

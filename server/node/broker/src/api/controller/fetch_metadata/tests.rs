@@ -4,8 +4,8 @@ use std::fs::ReadDir;
 use std::path::Path;
 use std::sync::Mutex;
 
+use highwater_controller::metadata::MetadataReplica;
 use highwater_host::Host;
-use highwater_metadata::MetadataReplica;
 use highwater_storage::{LogManager, LogManagerSettings};
 
 use super::*;

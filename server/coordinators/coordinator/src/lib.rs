@@ -16,8 +16,11 @@ mod coordinator;
 mod log;
 mod replicated_log;
 mod shard;
+pub mod share;
+pub mod share_coordinator;
 mod state_machine;
 mod time;
+pub mod transactions;
 
 #[cfg(test)]
 mod tests;

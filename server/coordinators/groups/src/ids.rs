@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use highwater_share::TopicIdPartition;
+pub use highwater_coordinator::share::TopicIdPartition;
 use uuid::Uuid;
 
 /// The internal topic that holds groups and committed offsets.

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use highwater_controller::ControllerHandle;
+use highwater_coordinator::transactions::ProducerIdSource;
 use highwater_host::task;
 use highwater_replication::runtime::outage::CONTROLLER_WAIT;
-use highwater_transactions::ProducerIdSource;
 use highwater_wire::kafka_names::error_text;
 use kafka_protocol::messages::{AllocateProducerIdsRequest, BrokerId};
 use tokio::sync::{Mutex, OwnedMutexGuard};

@@ -155,8 +155,8 @@ a subscription's regular expression
 group.share.max.share.sessions
     both    server/tests/in_process/limits/share.rs::a_broker_has_up_to_max_share_sessions
 share.partition.max.record.locks
-    both    server/coordinators/share/src/partition/tests.rs::final_records_behind_an_open_one_fill_the_window
-    both    server/coordinators/share/src/partition/tests.rs::a_batch_of_very_many_records_is_delivered_in_parts_whose_state_can_be_stored
+    both    server/coordinators/coordinator/src/share/partition/tests.rs::final_records_behind_an_open_one_fill_the_window
+    both    server/coordinators/coordinator/src/share/partition/tests.rs::a_batch_of_very_many_records_is_delivered_in_parts_whose_state_can_be_stored
 tasks of a Streams group
     both    server/tests/in_process/limits/streams.rs::standbys_that_would_be_too_many_tasks_are_left_out
     both    server/tests/in_process/limits/streams.rs::the_tasks_of_a_group_follow_the_memory_and_a_setting_raises_them
@@ -164,11 +164,11 @@ size of the fields in a Streams
     both    server/tests/in_process/limits/streams.rs::what_a_member_sends_may_reach_each_of_its_limits
     both    server/tests/in_process/limits/streams.rs::a_topology_may_be_as_large_as_its_batch_and_an_id_may_have_255_bytes
 commit and abort markers
-    both    server/coordinators/transactions/src/actions.rs::markers_keep_to_their_room_and_those_that_are_stuck_stop_no_other_transaction
+    both    server/coordinators/coordinator/src/transactions/actions.rs::markers_keep_to_their_room_and_those_that_are_stuck_stop_no_other_transaction
     served  server/tests/in_process/limits/transactions.rs::a_transaction_with_more_markers_than_may_be_on_their_way_completes
 requests that are queued
-    refused server/coordinators/transactions/src/state/tests/waiting.rs::waiting_is_bounded_in_time_and_number
-    served  server/coordinators/transactions/src/state/tests/waiting.rs::the_next_transaction_waits_for_the_markers_and_takes_one_batch
+    refused server/coordinators/coordinator/src/transactions/state/tests/waiting.rs::waiting_is_bounded_in_time_and_number
+    served  server/coordinators/coordinator/src/transactions/state/tests/waiting.rs::the_next_transaction_waits_for_the_markers_and_takes_one_batch
 producer_byte_rate
     refused compat-tests/tests/security/quotas.rs::a_throttled_producer_is_answered_at_once_and_then_not_read
     served  server/security/src/quotas/rate.rs::a_client_that_waits_as_it_is_told_gets_its_limit

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use highwater_config::settings::GroupConfig;
 pub use highwater_coordinator::Answer;
+use highwater_coordinator::share::Persister;
 use highwater_coordinator::{Coordinator, Now, ReplyToken, Shard, StateBudget};
 use highwater_host::random;
-use highwater_share::Persister;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 

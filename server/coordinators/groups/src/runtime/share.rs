@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use futures_util::future::{Either, select};
 use highwater_config::share::ShareGroupConfig;
+use highwater_coordinator::share::{Failure, Persister};
 use highwater_coordinator::{Answer, Shard, Waiting};
 use highwater_host::task;
-use highwater_share::{Failure, Persister};
 use kafka_protocol::ResponseError;
 use uuid::Uuid;
 

@@ -1,7 +1,9 @@
 //! Sends the share coordinator calls of one round of a share group.
 
 use futures_util::future::join_all;
-use highwater_share::{Failure, Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET};
+use highwater_coordinator::share::{
+    Failure, Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET,
+};
 use kafka_protocol::ResponseError;
 
 use crate::ids::TopicIdPartition;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use highwater_controller::ControllerHandle;
+use highwater_coordinator::share_coordinator::ShareCoordinator;
 use highwater_records::share::SharePart;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
-use highwater_share_coordinator::ShareCoordinator;
 
 use crate::diagnosis::Reporter;
 use crate::node::{Broker, ClusterPart, ControllerPart, GroupsPart, RecordsPart, TransactionsPart};

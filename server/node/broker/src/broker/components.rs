@@ -7,6 +7,8 @@ use highwater_config::{Budget, DynamicConfig};
 use highwater_controller::authorizer::Authorizer;
 use highwater_controller::{BrokerSessions, ControllerHandle};
 use highwater_coordinator::StateBudget;
+use highwater_coordinator::share_coordinator::ShareCoordinator;
+use highwater_coordinator::transactions::TransactionCoordinator;
 use highwater_host::memory::{Account, Growth};
 use highwater_network::{NetworkMetrics, NetworkSettings};
 use highwater_peer::auto_topics::AutoTopicCreation;
@@ -20,8 +22,6 @@ use highwater_records::share::SharePart;
 use highwater_replication::cluster::liveness::LivenessConfig;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_security::quotas::ClientQuotas;
-use highwater_share_coordinator::ShareCoordinator;
-use highwater_transactions::TransactionCoordinator;
 
 use super::wiring::group_coordinator;
 use crate::node::{

@@ -11,6 +11,8 @@ use highwater_controller::metadata::{
     metadata_topic_partition,
 };
 use highwater_controller::supported_features;
+use highwater_coordinator::share_coordinator::ShareCoordinator;
+use highwater_coordinator::transactions::TransactionCoordinator;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::replicated_log::ReplicatedOffsetsLog;
 use highwater_host::clock::now_ms;
@@ -23,10 +25,8 @@ use highwater_replication::cluster::registration::{
 };
 use highwater_replication::cluster::{ClusterImage, ConfigResource};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
-use highwater_share_coordinator::ShareCoordinator;
 use highwater_storage::record_batch::Compression;
 use highwater_storage::{BrokerEpoch, BrokerId, LogConfig, LogManager, TopicId};
-use highwater_transactions::TransactionCoordinator;
 
 use super::start_error::StartError;
 use crate::security::NodeSecurity;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use highwater_coordinator::transactions::{TransactionCoordinator, TransactionState};
 use highwater_diagnosis::Query;
 use highwater_diagnosis::groups::{GroupsReport, LONG_TRANSACTION_MS, OpenTransaction};
 use highwater_diagnosis::text::clip;
 use highwater_diagnosis::traffic::Traffic;
 use highwater_host::{clock, task};
-use highwater_transactions::{TransactionCoordinator, TransactionState};
 
 use crate::node::Broker;
 

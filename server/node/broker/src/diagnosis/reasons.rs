@@ -1,11 +1,11 @@
 //! The reasons for lasting errors that the metadata explain. Handlers do not spell these out, because every failover
 //! causes them by the thousand.
 
+use highwater_coordinator::transactions::coordinator_of;
 use highwater_diagnosis::text::{clip, counted};
 use highwater_diagnosis::{Event, What};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
-use highwater_transactions::coordinator_of;
 use kafka_protocol::ResponseError as Error;
 
 use crate::node::Broker;

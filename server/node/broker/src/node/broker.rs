@@ -6,6 +6,8 @@ use std::sync::Arc;
 use highwater_config::{DynamicConfig, MetricsConfig};
 use highwater_controller::authorizer::Authorizer;
 use highwater_controller::{BrokerSessions, ControllerHandle};
+use highwater_coordinator::share_coordinator::ShareCoordinator;
+use highwater_coordinator::transactions::TransactionCoordinator;
 use highwater_diagnosis::replicas::Watch;
 use highwater_groups::GroupCoordinator;
 use highwater_host::clock::now_ms;
@@ -20,8 +22,6 @@ use highwater_records::refusals::Refusals;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_security::quotas::ClientQuotas;
-use highwater_share_coordinator::ShareCoordinator;
-use highwater_transactions::TransactionCoordinator;
 
 use super::parts::Parts;
 use super::progress::Progress;

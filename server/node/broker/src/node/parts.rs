@@ -8,6 +8,8 @@ use std::sync::atomic::AtomicBool;
 use highwater_config::DynamicConfig;
 use highwater_controller::authorizer::Authorizer;
 use highwater_controller::{BrokerSessions, ControllerHandle};
+use highwater_coordinator::share::Persister;
+use highwater_coordinator::transactions::TransactionCoordinator;
 use highwater_groups::GroupCoordinator;
 use highwater_network::StopFlag;
 use highwater_peer::auto_topics::AutoTopicCreation;
@@ -18,8 +20,6 @@ use highwater_records::RecordsPart;
 use highwater_records::refusals::Refusals;
 use highwater_records::share::SharePart;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
-use highwater_share::Persister;
-use highwater_transactions::TransactionCoordinator;
 
 use super::{Failovers, MemoryPart, MetadataBudget};
 use crate::security::NodeSecurity;

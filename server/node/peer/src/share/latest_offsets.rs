@@ -8,12 +8,14 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use highwater_config::BrokerConfig;
 use highwater_controller::metadata::MetadataPublisher;
+use highwater_coordinator::share::{
+    LogEpochs, Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET,
+};
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
 use highwater_replication::runtime::partition::{Partition, PartitionView, RoleView};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
-use highwater_share::{LogEpochs, Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET};
 use highwater_storage::{BrokerId, Log, TopicId, TopicPartition};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};

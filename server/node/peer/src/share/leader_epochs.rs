@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
+use highwater_coordinator::share::LogEpochs;
 use highwater_replication::runtime::partition::Partition;
-use highwater_share::LogEpochs;
 use highwater_storage::tags::LOG_EPOCHS_TAG;
 use highwater_storage::{LeaderEpoch, TopicPartition};
 use kafka_protocol::ResponseError;

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use highwater_config::BrokerConfig;
 use highwater_controller::metadata::MetadataPublisher;
+use highwater_coordinator::share::{
+    Call, Failure, LogEpochs, Persister, SharePartitionKey, StateSummary, StoredState,
+};
+use highwater_coordinator::share_coordinator::{
+    NO_STATE, Operation, Outcome, ShareCoordinator, coordinator_of, failure,
+};
 use highwater_host::clock;
 use highwater_network::StopFlag;
 use highwater_replication::cluster::topic_name::SHARE_GROUP_STATE_TOPIC;
-use highwater_share::{
-    Call, Failure, LogEpochs, Persister, SharePartitionKey, StateSummary, StoredState,
-};
-use highwater_share_coordinator::{
-    NO_STATE, Operation, Outcome, ShareCoordinator, coordinator_of, failure,
-};
 use highwater_storage::BrokerId;
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;

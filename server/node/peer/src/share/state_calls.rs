@@ -5,11 +5,11 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use highwater_config::BrokerConfig;
-use highwater_replication::cluster::BrokerRegistration;
-use highwater_share::{
+use highwater_coordinator::share::{
     DeliveryState, Failure, LogEpochs, SharePartitionKey, StateBatch, StoredState,
 };
-use highwater_share_coordinator::{NO_STATE, Operation, Outcome, failure};
+use highwater_coordinator::share_coordinator::{NO_STATE, Operation, Outcome, failure};
+use highwater_replication::cluster::BrokerRegistration;
 use highwater_storage::tags::LOG_EPOCHS_TAG;
 use highwater_wire::messages::{
     Opaque, read_share_group_state_summary_request as summary,

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use highwater_coordinator::transactions::{
+    EPOCH_PER_TRANSACTION, MarkerResult, MarkerTarget, TxnMarker,
+};
 use highwater_storage::TopicPartition;
-use highwater_transactions::{EPOCH_PER_TRANSACTION, MarkerResult, MarkerTarget, TxnMarker};
 use highwater_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic,
 };
@@ -125,8 +127,8 @@ impl Call for MarkerCall {
 
 #[cfg(test)]
 mod tests {
+    use highwater_coordinator::transactions::{ProducerIdAndEpoch, TxnIdentity, TxnOutcome};
     use highwater_storage::LeaderEpoch;
-    use highwater_transactions::{ProducerIdAndEpoch, TxnIdentity, TxnOutcome};
     use highwater_wire::messages::write_txn_markers_response::*;
 
     use super::*;

@@ -15,12 +15,12 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use highwater_config::BrokerConfig;
 use highwater_controller::metadata::MetadataPublisher;
+use highwater_coordinator::transactions::{
+    Answer, MarkerResult, MarkerSender, MarkerTarget, ProducerIdAndEpoch, TxnMarker,
+};
 use highwater_host::random;
 use highwater_replication::cluster::{BrokerRegistration, ClusterImage};
 use highwater_storage::{BrokerId, TopicPartition};
-use highwater_transactions::{
-    Answer, MarkerResult, MarkerSender, MarkerTarget, ProducerIdAndEpoch, TxnMarker,
-};
 use highwater_wire::client::Backoff;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;

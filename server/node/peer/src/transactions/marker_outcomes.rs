@@ -8,8 +8,8 @@
 
 use std::collections::BTreeMap;
 
+use highwater_coordinator::transactions::{MarkerTarget, TxnOutcome};
 use highwater_replication::primitives::Reader;
-use highwater_transactions::{MarkerTarget, TxnOutcome};
 use highwater_wire::messages::Opaque;
 use highwater_wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 

@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use highwater_coordinator::transactions::{
+    Answer, MarkerResult, ProducerIdAndEpoch, TxnIdentity, TxnMarker, TxnOutcome,
+};
 use highwater_error_code::ErrorCode;
 use highwater_groups::GroupCoordinator;
 use highwater_groups::state::TransactionMarker;
@@ -15,9 +18,6 @@ use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
 use highwater_storage::{AppendError, AppendOrigin, TopicPartition, TxnCheck};
-use highwater_transactions::{
-    Answer, MarkerResult, ProducerIdAndEpoch, TxnIdentity, TxnMarker, TxnOutcome,
-};
 use highwater_wire::messages::write_txn_markers_request::WritableTxnMarkerTopic;
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;

@@ -1,8 +1,8 @@
 //! What a leader knows of the transaction that a producer has open in a partition.
 
+use highwater_coordinator::transactions::TxnIdentity;
 use highwater_replication::runtime::partition::Partition;
 use highwater_storage::LeaderEpoch;
-use highwater_transactions::TxnIdentity;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct OpenTransaction {

@@ -2,10 +2,10 @@
 //! and the open transactions that the leader has inherited. Other coordinators pass over them.
 
 use bytes::{Buf, BufMut};
+use highwater_coordinator::transactions::{TxnIdentity, TxnPosition};
 use highwater_replication::primitives::Reader;
 use highwater_storage::TopicPartition;
 use highwater_storage::tags::{INHERITED_TAG, POSITIONS_TAG};
-use highwater_transactions::{TxnIdentity, TxnPosition};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 
 /// Adds a position for each of the partitions of `topic`, in their order.

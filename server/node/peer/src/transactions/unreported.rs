@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use highwater_coordinator::transactions::TxnOutcome;
 use highwater_storage::{LeaderEpoch, TopicPartition};
-use highwater_transactions::TxnOutcome;
 use parking_lot::Mutex;
 
 /// All are forgotten at this count, because nobody asks for those of a partition that has a new leader.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use highwater_coordinator::transactions::{ProducerIdAndEpoch, TxnIdentity, TxnPosition};
 use highwater_storage::TopicPartition;
-use highwater_transactions::{ProducerIdAndEpoch, TxnIdentity, TxnPosition};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,

@@ -5,6 +5,10 @@ use std::time::Duration;
 
 use highwater_config::DynamicConfig;
 use highwater_controller::metadata::MetadataPublisher;
+use highwater_coordinator::transactions::{
+    EPOCH_PER_TRANSACTION, ProducerIdAndEpoch, TransactionCoordinator, TxnIdentity, TxnPosition,
+    coordinator_of,
+};
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
@@ -13,10 +17,6 @@ use highwater_replication::runtime::partition::Partition;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::record_batch::NO_SEQUENCE;
 use highwater_storage::{BrokerId, TopicPartition, TxnCheck};
-use highwater_transactions::{
-    EPOCH_PER_TRANSACTION, ProducerIdAndEpoch, TransactionCoordinator, TxnIdentity, TxnPosition,
-    coordinator_of,
-};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 use parking_lot::Mutex;

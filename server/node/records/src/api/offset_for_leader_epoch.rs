@@ -5,12 +5,12 @@
 use std::collections::HashSet;
 
 use highwater_controller::authorizer::Resource;
+use highwater_coordinator::share::LogEpochs;
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_peer::share::epochs_of_leader;
-use highwater_share::LogEpochs;
 use highwater_storage::LeaderEpoch;
 use highwater_storage::tags::LOG_EPOCHS_TAG;
 use highwater_wire::Reply;

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use highwater_coordinator::transactions::{Answer, MarkerResult, ProducerIdAndEpoch, TxnMarker};
 use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_peer::transactions::encode_ended;
-use highwater_transactions::{Answer, MarkerResult, ProducerIdAndEpoch, TxnMarker};
 use highwater_wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };

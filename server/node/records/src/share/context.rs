@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use highwater_config::{Budget, DynamicConfig};
+use highwater_coordinator::share::{Persister, Tally};
 use highwater_host::{clock, process_memory};
 use highwater_peer::share::DeadLetterWriter;
-use highwater_share::{Persister, Tally};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_coordinator::share::{GivenUp, SharePartition, SharePartitionKey};
 use highwater_peer::share::{DeadLetter, DeadLetterCause, DeadLetterError, DeadLetterSource};
 use highwater_replication::runtime::partition::Partition;
-use highwater_share::{GivenUp, SharePartition, SharePartitionKey};
 use highwater_storage::record_batch::{BatchError, Batches, Keep, RecordReader};
 use highwater_storage::{Log, ReadError};
 

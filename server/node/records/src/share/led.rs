@@ -18,12 +18,12 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicUsize};
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use highwater_coordinator::share::{
+    Acknowledgement, Acquired, Failure, SharePartition, SharePartitionKey, StoredState, Tally,
+};
 use highwater_host::task;
 use highwater_replication::runtime::offset_watch::{OffsetWatch, Registration};
 use highwater_replication::runtime::partition::Partition;
-use highwater_share::{
-    Acknowledgement, Acquired, Failure, SharePartition, SharePartitionKey, StoredState, Tally,
-};
 use kafka_protocol::ResponseError;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot, watch};

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::share::OffsetReset;
+use highwater_coordinator::share::{Failure, SharePartition};
 use highwater_host::{clock, task};
 use highwater_replication::runtime::partition::Partition;
 use highwater_replication::runtime::read::{OffsetQuery, ReadIsolation};
-use highwater_share::{Failure, SharePartition};
 use kafka_protocol::ResponseError;
 
 use super::led::{LedPartition, for_members};

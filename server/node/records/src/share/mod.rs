@@ -1,7 +1,7 @@
 //! The share partitions that this broker leads, and the share sessions that fetch from them (KIP-932).
 //!
 //! A *share partition* is the delivery state of one share group in one partition. Its *window* is the range of offsets
-//! from the first unfinished record to the last delivered one. The rules are in `highwater_share`; this module adds the
+//! from the first unfinished record to the last delivered one. The rules are in `highwater_coordinator::share`; this module adds the
 //! log reads, the timers and the writes to the share coordinator. A share partition is loaded at its first fetch, and
 //! leaves memory with its group's last session on this broker, or with the leadership.
 //!
@@ -36,11 +36,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use highwater_config::{Budget, DynamicConfig};
+use highwater_coordinator::share::{
+    Failure, Member, Persister, Sessions, SharePartitionKey, TopicIdPartition,
+};
 use highwater_host::memory::{Growth, Usage};
 use highwater_peer::share::DeadLetterWriter;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_replication::runtime::partition::Partition;
-use highwater_share::{Failure, Member, Persister, Sessions, SharePartitionKey, TopicIdPartition};
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
 use uuid::Uuid;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
+use highwater_coordinator::share::{Acquired, Demand, Failure, LogBatch};
 use highwater_error_code::ErrorCode;
 use highwater_host::read_errors::check_intact;
 use highwater_host::system::MIN_SENDFILE_BYTES;
 use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::read::{OffsetQuery, PartitionReadRequest, ReadIsolation};
-use highwater_share::{Acquired, Demand, Failure, LogBatch};
 use highwater_storage::record_batch::Batches;
 use highwater_storage::{AbortedTxn, LogRead};
 use kafka_protocol::ResponseError;

@@ -2,9 +2,9 @@
 
 use highwater_config::DynamicConfig;
 use highwater_config::share::OffsetReset;
+use highwater_coordinator::share::Limits;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::runtime::read::ReadIsolation;
-use highwater_share::Limits;
 
 /// The level of the feature `share.version` that brings dead letters.
 const DEAD_LETTERS_FROM: i16 = 2;

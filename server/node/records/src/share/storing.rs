@@ -6,8 +6,8 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use highwater_coordinator::share::{Failure, StoredState};
 use highwater_peer::share::epochs_of_leader;
-use highwater_share::{Failure, StoredState};
 use highwater_storage::LeaderEpoch;
 use kafka_protocol::ResponseError;
 

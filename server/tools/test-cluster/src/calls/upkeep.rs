@@ -2,10 +2,10 @@
 //! expiring transactions.
 
 use highwater_broker::broker::Broker;
+use highwater_coordinator::transactions::TransactionState;
 use highwater_host::clock::now_ms;
 use highwater_host::task::spawn_blocking;
 use highwater_storage::{Log, TopicPartition};
-use highwater_transactions::TransactionState;
 use kafka_protocol::ResponseError;
 
 use super::{Coordinated, partition_of, topic_of};

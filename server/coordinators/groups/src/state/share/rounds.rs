@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_share::{Failure, UNKNOWN_OFFSET};
+use highwater_coordinator::share::{Failure, UNKNOWN_OFFSET};
 use highwater_storage::TopicId;
 use kafka_protocol::ResponseError;
 use uuid::Uuid;

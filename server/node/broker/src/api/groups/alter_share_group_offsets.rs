@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use highwater_controller::authorizer::Resource;
+use highwater_coordinator::share::UNKNOWN_OFFSET;
 use highwater_groups::GroupType;
 use highwater_groups::TopicIdPartition;
 use highwater_groups::state::Refusal;
 use highwater_network::RequestContext;
-use highwater_share::UNKNOWN_OFFSET;
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_share_group_offsets_response::{

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use futures_util::future::{FutureExt, join_all};
 use highwater_controller::authorizer::{Purpose, Resource};
+use highwater_coordinator::share::{Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET};
 use highwater_groups::GroupType;
 use highwater_groups::state::Refusal;
 use highwater_groups::{Partitions, by_topic};
 use highwater_network::{Draft, RequestContext};
 use highwater_peer::share::LatestOffsets;
-use highwater_share::{Persister, SharePartitionKey, StateSummary, UNKNOWN_OFFSET};
 use highwater_storage::TopicId;
 use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as AskedGroup;
 use highwater_wire::messages::describe_share_group_offsets_response::{

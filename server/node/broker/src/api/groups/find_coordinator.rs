@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use futures_util::future::FutureExt;
 use highwater_controller::authorizer::{Purpose, Resource, denial_text};
+use highwater_coordinator::share::SharePartitionKey;
+use highwater_coordinator::transactions::coordinator_of;
 use highwater_diagnosis::{About, Address, What};
 use highwater_groups::OFFSETS_TOPIC;
 use highwater_network::RequestContext;
@@ -11,9 +13,7 @@ use highwater_records::advertised::Node;
 use highwater_replication::cluster::topic_name::{
     SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
-use highwater_share::SharePartitionKey;
 use highwater_storage::TopicId;
-use highwater_transactions::coordinator_of;
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -184,7 +184,7 @@ fn find(
             .partition(OFFSETS_TOPIC, part.groups.partition_for(key))
             .and_then(|partition| partition.leader),
         SHARE => share_partition(key)
-            .and_then(|key| highwater_share_coordinator::coordinator_of(image, &key)),
+            .and_then(|key| highwater_coordinator::share_coordinator::coordinator_of(image, &key)),
         _ => coordinator_of(image, key),
     });
     let leader = leader.ok_or(ResponseError::CoordinatorNotAvailable)?;

@@ -1,9 +1,9 @@
 //! The errors and messages in the responses about the offsets of share groups.
 
+use highwater_coordinator::share::Failure;
 use highwater_diagnosis::About;
 use highwater_groups::state::Refusal;
 use highwater_network::RequestContext;
-use highwater_share::Failure;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 

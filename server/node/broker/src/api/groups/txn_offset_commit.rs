@@ -1,12 +1,12 @@
 //! TxnOffsetCommit (key 28): a producer commits a group's offsets as part of its transaction.
 
 use highwater_controller::authorizer::Resource;
+use highwater_coordinator::transactions::ProducerIdAndEpoch;
 use highwater_groups::offsets_log::transactional_error;
 use highwater_groups::runtime::Answer;
 use highwater_groups::shared_text;
 use highwater_groups::state::{CommitRequest, OffsetToCommit, TransactionalProducer};
 use highwater_network::RequestContext;
-use highwater_transactions::ProducerIdAndEpoch;
 use highwater_wire::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };

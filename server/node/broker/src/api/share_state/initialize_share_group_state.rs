@@ -1,6 +1,6 @@
 //! InitializeShareGroupState (key 83): begins the state of share partitions anew.
 
-use highwater_share_coordinator::Operation;
+use highwater_coordinator::share_coordinator::Operation;
 use kafka_protocol::messages::InitializeShareGroupStateRequest;
 use kafka_protocol::messages::initialize_share_group_state_response::{
     InitializeStateResult, PartitionResult,

@@ -1,9 +1,11 @@
 //! The handler of all five requests, which have one layout: a group, its topics, and an operation for each partition.
 
 use bytes::Bytes;
+use highwater_coordinator::share::{Failure, LogEpochs, SharePartitionKey};
+use highwater_coordinator::share_coordinator::{
+    Answer, Operation, Outcome, ShareCoordinator, failure,
+};
 use highwater_network::RequestContext;
-use highwater_share::{Failure, LogEpochs, SharePartitionKey};
-use highwater_share_coordinator::{Answer, Operation, Outcome, ShareCoordinator, failure};
 use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::Request;
@@ -33,7 +35,7 @@ macro_rules! state_request {
                 &self.group_id
             }
 
-            fn operations(&self) -> $crate::api::share_state::layout::ByTopic<Result<Operation, highwater_share::Failure>> {
+            fn operations(&self) -> $crate::api::share_state::layout::ByTopic<Result<Operation, highwater_coordinator::share::Failure>> {
                 let topics = self.topics.iter().map(|topic| {
                     let partitions = topic.partitions.iter().map(|entry| {
                         let $entry = entry;
@@ -44,7 +46,7 @@ macro_rules! state_request {
                 topics.collect()
             }
 
-            fn response(outcomes: $crate::api::share_state::layout::ByTopic<highwater_share_coordinator::Outcome>) -> Self::Response {
+            fn response(outcomes: $crate::api::share_state::layout::ByTopic<highwater_coordinator::share_coordinator::Outcome>) -> Self::Response {
                 let mut response = Self::Response::default();
                 for (topic_id, partitions) in outcomes {
                     let mut topic = <$topic_result>::default();

@@ -1,6 +1,6 @@
 //! ReadShareGroupState (key 84): gives a leader the state of share partitions, and fences earlier leaders.
 
-use highwater_share_coordinator::Operation;
+use highwater_coordinator::share_coordinator::Operation;
 use highwater_storage::tags::LOG_EPOCHS_TAG;
 use kafka_protocol::messages::ReadShareGroupStateRequest;
 use kafka_protocol::messages::read_share_group_state_response::{

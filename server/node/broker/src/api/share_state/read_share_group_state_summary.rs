@@ -1,6 +1,6 @@
 //! ReadShareGroupStateSummary (key 87): the state of share partitions without its batches.
 
-use highwater_share_coordinator::Operation;
+use highwater_coordinator::share_coordinator::Operation;
 use highwater_wire::messages::ReadShareGroupStateSummaryRequest;
 use highwater_wire::messages::read_share_group_state_summary_response::{
     PartitionResult, ReadStateSummaryResult,

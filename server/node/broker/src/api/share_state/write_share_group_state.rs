@@ -1,7 +1,7 @@
 //! WriteShareGroupState (key 85): merges a leader's changes into the state of share partitions.
 
-use highwater_share::{DeliveryState, Failure, StateBatch, StoredState};
-use highwater_share_coordinator::Operation;
+use highwater_coordinator::share::{DeliveryState, Failure, StateBatch, StoredState};
+use highwater_coordinator::share_coordinator::Operation;
 use highwater_wire::messages::WriteShareGroupStateRequest;
 use highwater_wire::messages::write_share_group_state_request::PartitionData;
 use highwater_wire::messages::write_share_group_state_response::{

@@ -1,10 +1,10 @@
 //! AddOffsetsToTxn (key 25): adds a group's partition of `__consumer_offsets` to a transaction.
 
 use highwater_controller::authorizer::Resource;
+use highwater_coordinator::transactions::{Answer, ProducerIdAndEpoch};
 use highwater_groups::OFFSETS_TOPIC;
 use highwater_network::RequestContext;
 use highwater_storage::TopicPartition;
-use highwater_transactions::{Answer, ProducerIdAndEpoch};
 use highwater_wire::Reply;
 use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 

@@ -1,11 +1,11 @@
 //! AddPartitionsToTxn (key 24): a client adds partitions to its transaction, or their leader adds or verifies them.
 
 use highwater_controller::authorizer::Resource;
+use highwater_coordinator::transactions::{Answer, EPOCH_PER_TRANSACTION, ProducerIdAndEpoch};
 use highwater_network::RequestContext;
 use highwater_peer::transactions::{inherited_of, positions_of};
 use highwater_replication::cluster::topic_name::is_internal;
 use highwater_storage::TopicPartition;
-use highwater_transactions::{Answer, EPOCH_PER_TRANSACTION, ProducerIdAndEpoch};
 use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTransaction;

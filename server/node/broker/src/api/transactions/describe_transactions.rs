@@ -1,9 +1,9 @@
 //! DescribeTransactions (key 65): the producer and the latest transaction of transactional ids.
 
 use highwater_controller::authorizer::{Purpose, Resource};
+use highwater_coordinator::transactions::TransactionMetadata;
 use highwater_diagnosis::About;
 use highwater_network::{Draft, RequestContext};
-use highwater_transactions::TransactionMetadata;
 use highwater_wire::{Repeats, Reply};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};

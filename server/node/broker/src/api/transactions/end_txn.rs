@@ -1,8 +1,8 @@
 //! EndTxn (key 26): commits or aborts a transaction.
 
 use highwater_controller::authorizer::Resource;
+use highwater_coordinator::transactions::{Answer, EPOCH_PER_TRANSACTION, ProducerIdAndEpoch};
 use highwater_network::RequestContext;
-use highwater_transactions::{Answer, EPOCH_PER_TRANSACTION, ProducerIdAndEpoch};
 use highwater_wire::Reply;
 use kafka_protocol::messages::{EndTxnRequest, EndTxnResponse, ProducerId};
 

@@ -1,9 +1,9 @@
 //! InitProducerId (key 22): an id and an epoch for an idempotent or a transactional producer.
 
 use highwater_controller::authorizer::Resource;
+use highwater_coordinator::transactions::{Answer, ProducerIdAndEpoch, ProducerIdSource};
 use highwater_diagnosis::{About, What};
 use highwater_network::RequestContext;
-use highwater_transactions::{Answer, ProducerIdAndEpoch, ProducerIdSource};
 use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProducerId};

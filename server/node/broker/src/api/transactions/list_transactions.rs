@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use highwater_controller::authorizer::{Purpose, Resource};
+use highwater_coordinator::transactions::TransactionState;
 use highwater_host::clock::now_ms;
 use highwater_network::{Draft, RequestContext};
-use highwater_transactions::TransactionState;
 use highwater_wire::Reply;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::list_transactions_response::TransactionState as Listed;

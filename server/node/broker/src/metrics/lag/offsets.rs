@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use highwater_coordinator::share::{Persister, SharePartitionKey, StateSummary};
 use highwater_groups::state::{CommittedOffset, TopicOffsets};
 use highwater_groups::{GroupId, Partitions, by_topic};
 use highwater_peer::share::LatestOffsets;
 use highwater_replication::cluster::ClusterImage;
-use highwater_share::{Persister, SharePartitionKey, StateSummary};
 use highwater_storage::TopicId;
 use tokio::time::timeout;
 

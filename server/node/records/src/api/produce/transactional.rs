@@ -2,10 +2,10 @@
 //! transaction (KIP-890).
 
 use highwater_controller::authorizer::Resource;
+use highwater_coordinator::transactions::ProducerIdAndEpoch;
 use highwater_network::RequestContext;
 use highwater_peer::transactions::TxnWrite;
 use highwater_storage::record_batch::BatchHeader;
-use highwater_transactions::ProducerIdAndEpoch;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};

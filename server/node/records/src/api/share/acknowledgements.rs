@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use highwater_coordinator::share::{Acknowledgement, Failure, Member, TopicIdPartition};
 use highwater_network::RequestContext;
-use highwater_share::{Acknowledgement, Failure, Member, TopicIdPartition};
 use kafka_protocol::ResponseError;
 
 use super::check_partition;
@@ -18,7 +18,7 @@ macro_rules! take_acknowledgements {
                 let batches = partition.acknowledgement_batches.drain(..);
                 let of_partition = all.entry((topic.topic_id, partition.partition_index));
                 of_partition.or_default().extend(batches.map(|batch| {
-                    ::highwater_share::Acknowledgement {
+                    ::highwater_coordinator::share::Acknowledgement {
                         first_offset: batch.first_offset,
                         last_offset: batch.last_offset,
                         types: batch.acknowledge_types,

@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use highwater_controller::authorizer::Resource;
+use highwater_coordinator::share::{Failure, TopicIdPartition};
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::partition::Partition;
-use highwater_share::{Failure, TopicIdPartition};
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;

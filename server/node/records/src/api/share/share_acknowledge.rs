@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use highwater_coordinator::share::{FINAL_EPOCH, Failure, TopicIdPartition};
 use highwater_network::RequestContext;
-use highwater_share::{FINAL_EPOCH, Failure, TopicIdPartition};
 use highwater_wire::Reply;
 use highwater_wire::messages::share_acknowledge_response::{
     NodeEndpoint, PartitionData, ShareAcknowledgeTopicResponse,

@@ -8,11 +8,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use highwater_network::RequestContext;
-use highwater_security::quotas::QuotaKind;
-use highwater_share::{
+use highwater_coordinator::share::{
     Demand, FINAL_EPOCH, Failure, INITIAL_EPOCH, Member, SessionPartition, TopicIdPartition,
 };
+use highwater_network::RequestContext;
+use highwater_security::quotas::QuotaKind;
 use highwater_wire::messages::share_fetch_response::{
     AcquiredRecords, NodeEndpoint, PartitionData, ShareFetchableTopicResponse,
 };

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Acquire;
 use std::time::Duration;
 
+use highwater_coordinator::share::SharePartition;
 use highwater_peer::share::DeadLetter;
-use highwater_share::SharePartition;
 
 use super::LedPartition;
 use crate::share::dead_letters;

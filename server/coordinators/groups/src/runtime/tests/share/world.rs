@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use futures_util::FutureExt;
-use highwater_coordinator::{Commit, LoadedChunk};
-use highwater_share::{
+use highwater_coordinator::share::{
     Call, Failure, LogEpochs, Persister, SharePartitionKey, StateSummary, StoredState,
 };
+use highwater_coordinator::{Commit, LoadedChunk};
 use parking_lot::Mutex;
 
 use super::*;

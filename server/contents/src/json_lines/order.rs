@@ -27,7 +27,7 @@ pub(crate) struct Position {
 }
 
 impl Position {
-    pub(crate) fn of(line: &Line<'_>, is_of_other_tool: bool) -> Option<Self> {
+    pub(super) fn of(line: &Line<'_>, is_of_other_tool: bool) -> Option<Self> {
         let hasher = BuildHasherDefault::<DefaultHasher>::new();
         Some(Position {
             offset: line.offset?.trim_matches('"').parse().ok()?,

@@ -48,7 +48,7 @@ impl Connection {
         Self::over(stream.into(), Endpoint { address, config })
     }
 
-    pub(crate) fn over(stream: Stream, endpoint: Endpoint) -> Self {
+    pub(super) fn over(stream: Stream, endpoint: Endpoint) -> Self {
         Connection {
             permits: Arc::new(Semaphore::new(endpoint.config.max_in_flight)),
             endpoint,
@@ -58,7 +58,7 @@ impl Connection {
         }
     }
 
-    pub(crate) fn endpoint(&self) -> &Endpoint {
+    pub(super) fn endpoint(&self) -> &Endpoint {
         &self.endpoint
     }
 

@@ -93,7 +93,6 @@ impl StorageError {
     }
 
     /// Whether a call has failed for want of space, descriptors or memory, so that the next try may work.
-    #[doc(hidden)]
     pub fn is_shortage(&self) -> bool {
         matches!(self, Self::Io { .. }) && !self.is_disk_failure()
     }

@@ -80,14 +80,13 @@ mod upkeep;
 pub use checkpoint::file as small_file;
 pub use errors::{AppendError, ReadError, RecordError, RecordErrorKind, StorageError};
 pub use highwater_host::read_errors::{check_intact, write_intact};
-#[doc(hidden)]
 pub use highwater_types::Room;
 pub use highwater_types::log_config;
 pub use highwater_types::tags;
 pub use log::{
     AbortedTxn, AppendInfo, AppendOrigin, Log, LogRead, ProducerStateView, TimestampedOffset,
 };
-pub use log_config::{ConfigError, LogConfig, TOPIC_CONFIG_KEYS, TopicConfigKey};
+pub use log_config::{ConfigError, LogConfig, TOPIC_CONFIG_KEYS};
 pub use log_manager::{LogManager, LogManagerSettings, MetaProperties, UnusableLogDir};
 pub use producer_state::{TxnCheck, VerificationGuard};
 pub use types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicPartition};

@@ -4,7 +4,7 @@
 
 pub(crate) use highwater_types::CLUSTER_METADATA_TOPIC;
 pub use highwater_types::{
-    BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicIdParseError, TopicPartition,
+    BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicPartition,
 };
 
 /// Who appends a batch. The origin decides which checks the batch goes through.

@@ -77,7 +77,7 @@ pub fn unfence_broker(
 
 /// The records that begin a broker's controlled shutdown: it is marked as shutting down, so that it
 /// joins no ISR, and then gives up its leaderships and leaves its ISRs.
-pub fn begin_controlled_shutdown(
+pub(crate) fn begin_controlled_shutdown(
     context: ElectionContext<'_>,
     id: BrokerId,
 ) -> Result<Vec<MetadataRecord>, ClusterError> {
@@ -113,7 +113,7 @@ pub fn unregister_broker(
 /// The records for log directories that a broker reports as offline (KIP-858): its replicas in them
 /// leave the ISR and stop leading, and then the directories are dropped from its registration.
 /// Empty if they were already offline.
-pub fn take_directories_offline(
+pub(crate) fn take_directories_offline(
     context: ElectionContext<'_>,
     id: BrokerId,
     offline: &[Uuid],

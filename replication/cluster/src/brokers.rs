@@ -7,7 +7,7 @@ use super::error::ClusterError;
 use super::image::{BrokerRegistration, ClusterImage};
 
 /// Refuses with STALE_BROKER_EPOCH unless broker `id` is registered with exactly this `epoch`.
-pub fn check_broker_epoch(
+pub(crate) fn check_broker_epoch(
     image: &ClusterImage,
     id: BrokerId,
     epoch: BrokerEpoch,

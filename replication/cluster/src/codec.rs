@@ -63,7 +63,7 @@ impl<'a> Reader<'a> {
         Self(primitives::Reader::strict(bytes))
     }
 
-    pub fn remaining_bytes(&self) -> usize {
+    pub(crate) fn remaining_bytes(&self) -> usize {
         self.0.remaining().len()
     }
 

@@ -27,7 +27,6 @@ pub trait ConfigRules {
     ) -> Result<(), ClusterError>;
     /// Whether the node is a voter of the quorum. A voter may have settings without being
     /// registered: the only voter of a cluster never registers.
-    #[doc(hidden)]
     fn is_voter(&self, _node_id: i32) -> bool {
         false
     }

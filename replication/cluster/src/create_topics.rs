@@ -16,7 +16,7 @@ use super::topic_name;
 use super::topic_rules::{OBSERVER_REPLICAS, parse_observers};
 
 /// How many partitions one request may ask for.
-pub const MAX_PARTITIONS_PER_BATCH: i64 = 10_000;
+pub(crate) const MAX_PARTITIONS_PER_BATCH: i64 = 10_000;
 
 /// One topic that a client asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]

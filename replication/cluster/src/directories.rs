@@ -7,11 +7,11 @@ use uuid::Uuid;
 use super::image::{ClusterImage, PartitionImage};
 
 /// The directory id of a replica whose broker has not reported one.
-pub const UNASSIGNED_DIRECTORY: Uuid = Uuid::nil();
+pub(crate) const UNASSIGNED_DIRECTORY: Uuid = Uuid::nil();
 /// The log directory of a replica that its broker cannot use: the directory, or the log in it, has failed.
 pub const LOST_DIRECTORY: Uuid = Uuid::from_u128(1);
 /// The log directory of a replica of a broker that had no directory ids.
-pub const MIGRATING_DIRECTORY: Uuid = Uuid::from_u128(2);
+pub(crate) const MIGRATING_DIRECTORY: Uuid = Uuid::from_u128(2);
 
 /// Where a broker finds one of its replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,7 +79,7 @@ pub fn may_be_of_earlier_topic(
 impl ClusterImage {
     /// Whether `directory` of `broker` is usable according to the metadata. An unassigned directory
     /// counts as usable.
-    pub fn is_directory_online(&self, broker: BrokerId, directory: Uuid) -> bool {
+    pub(crate) fn is_directory_online(&self, broker: BrokerId, directory: Uuid) -> bool {
         let Some(registration) = self.broker(broker) else {
             return false;
         };

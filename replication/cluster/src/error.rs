@@ -96,7 +96,7 @@ impl ClusterError {
     }
 
     /// The error of a request that needs more records than one batch may have.
-    pub fn excessively_large_batch() -> Self {
+    pub(crate) fn excessively_large_batch() -> Self {
         Self::PolicyViolation("Unable to perform excessively large batch operation.".to_owned())
     }
 }

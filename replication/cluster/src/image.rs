@@ -46,13 +46,10 @@ pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
 /// The feature whose level 1 turns the consumer group protocol on (KIP-848).
 pub const GROUP_VERSION_FEATURE: &str = "group.version";
 /// The feature whose level 1 turns share groups on (KIP-932), and level 2 their dead letters (KIP-1191).
-#[doc(hidden)]
 pub const SHARE_VERSION_FEATURE: &str = "share.version";
 /// The feature whose level 1 turns Streams groups on (KIP-1071).
-#[doc(hidden)]
 pub const STREAMS_VERSION_FEATURE: &str = "streams.version";
 /// The key of a topic that lets share groups write their dead letters to it.
-#[doc(hidden)]
 pub const DEAD_LETTER_TOPIC_KEY: &str = "errors.deadletterqueue.group.enable";
 
 /// The kinds of resource that have configurations, with Kafka's ids.
@@ -313,7 +310,6 @@ impl ClusterImage {
     }
 
     /// The finalized `share.version`: from 1 share groups are served, from 2 they write dead letters.
-    #[doc(hidden)]
     pub fn share_version(&self) -> i16 {
         self.feature_level(SHARE_VERSION_FEATURE)
     }
@@ -383,7 +379,6 @@ impl ClusterImage {
     }
 
     /// Looks up what was set on a group, by key.
-    #[doc(hidden)]
     pub fn group_settings<'a>(
         &'a self,
         group: &str,
@@ -406,7 +401,7 @@ impl ClusterImage {
     }
 
     /// A topic whose name becomes `name`'s when `.` is read as `_`, if there is one.
-    pub fn colliding_topic(&self, name: &str) -> Option<&Arc<str>> {
+    pub(crate) fn colliding_topic(&self, name: &str) -> Option<&Arc<str>> {
         self.collisions
             .get(unify_collision_chars(name).as_str())?
             .first()

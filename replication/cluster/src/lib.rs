@@ -44,17 +44,14 @@ mod apply_error;
 pub mod assign_dirs;
 pub mod broker_changes;
 pub mod brokers;
-#[doc(hidden)]
 pub mod catch_up;
 pub mod codec;
 pub mod configs;
-#[doc(hidden)]
 pub mod cordon;
 pub mod create_partitions;
 pub mod create_topics;
 pub mod delegation_tokens;
 pub mod delete_topics;
-#[doc(hidden)]
 pub mod deletions;
 pub mod delta;
 pub mod directories;
@@ -63,17 +60,14 @@ mod election_context;
 pub mod election_passes;
 pub mod error;
 pub mod features;
-#[doc(hidden)]
 pub mod full_disks;
 pub mod heartbeat;
 pub mod image;
-#[doc(hidden)]
 pub mod intact;
 pub mod liveness;
 mod load;
 pub mod log_ends;
 pub mod lone_broker;
-#[doc(hidden)]
 pub mod lowered;
 mod merge;
 mod most_complete;
@@ -83,17 +77,14 @@ mod placement;
 pub mod producer_ids;
 pub mod quotas;
 pub mod reassign;
-#[doc(hidden)]
 pub mod rebuilds;
 mod record_struct;
 pub mod records;
 mod recovery_wait;
 pub mod registration;
 pub mod replay;
-#[doc(hidden)]
 pub mod risky_elections;
 pub mod scram;
-#[doc(hidden)]
 pub mod shrink_isr;
 mod spread;
 mod to_records;

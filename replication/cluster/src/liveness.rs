@@ -160,7 +160,6 @@ impl BrokerLiveness {
     }
 
     /// Notes which log directories of a broker are short of space, by its latest heartbeat.
-    #[doc(hidden)]
     pub fn on_shortages(&mut self, id: BrokerId, epoch: BrokerEpoch, now: Shortages, now_ms: i64) {
         if let Some(session) = self.session_mut(id, epoch) {
             session.shortages.take_if(|(known, _)| *known != now);
@@ -175,7 +174,6 @@ impl BrokerLiveness {
     }
 
     /// Whether a broker with a live session has reported a full log directory.
-    #[doc(hidden)]
     pub fn is_any_disk_full(&self, now_ms: i64) -> bool {
         let live = self
             .sessions
@@ -299,7 +297,7 @@ impl BrokerLiveness {
 
     /// The highest metadata offset that every active broker has applied; `i64::MAX` when none is
     /// active.
-    pub fn lowest_active_offset(&self, image: &ClusterImage) -> i64 {
+    pub(crate) fn lowest_active_offset(&self, image: &ClusterImage) -> i64 {
         let active = image.brokers().values().filter(|broker| broker.is_active());
         let offsets = active.map(|broker| match self.sessions.get(&broker.id) {
             Some(session) if session.epoch == broker.epoch => session.metadata_offset,

@@ -59,7 +59,6 @@ impl PartitionImage {
     /// and of earlier releases count every replica, and list those in the belief that nothing is
     /// committed. An empty list is safe to act on however stale it is: a replica becomes eligible
     /// only by leaving the ISR, and the leader waits for it until it sees that same change.
-    #[doc(hidden)]
     pub fn uncounted_replicas(&self) -> &[BrokerId] {
         if self.eligible_leader_replicas.is_empty() {
             &self.adding_replicas

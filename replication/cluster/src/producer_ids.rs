@@ -11,7 +11,7 @@ use super::image::ClusterImage;
 use super::rebuilds;
 use super::records::{MetadataRecord, ProducerIdsRecord};
 
-pub const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
+pub(crate) const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
 /// A new cluster begins with one of so many blocks. That leaves a billion ids for clients that keep them in 32 bits.
 const FIRST_BLOCKS: u32 = (1 << 30) / PRODUCER_ID_BLOCK_SIZE as u32;
 

@@ -42,7 +42,6 @@ impl QuotaEntity {
         Self(parts.into_iter().map(owned).collect())
     }
 
-    #[doc(hidden)]
     pub fn of_record(record: &ClientQuotaRecord) -> Self {
         let parts = record.entity.iter();
         Self::of(parts.map(|part| (&*part.entity_type, part.entity_name.as_deref())))

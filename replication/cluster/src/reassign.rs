@@ -163,7 +163,6 @@ fn cancel<'a>(
 
 /// The records that follow `config_changes` and complete the reassignments which have waited only
 /// for the previous `min.insync.replicas`. Nothing else may ever change those partitions.
-#[doc(hidden)]
 pub fn complete_after_config_changes(
     image: &ClusterImage,
     defaults: &ReplicationDefaults,

@@ -19,7 +19,7 @@ const FRAME_VERSION: u32 = 1;
 const ZK_MIGRATION_STATE: u32 = 21;
 
 /// `PartitionChangeRecord::leader` when the record leaves the leader as it is.
-pub const NO_LEADER_CHANGE: i32 = -2;
+pub(crate) const NO_LEADER_CHANGE: i32 = -2;
 /// The leader id of a partition without one.
 pub const NO_LEADER: i32 = -1;
 /// `BrokerRegistrationChangeRecord::fenced` when the record fences the broker.
@@ -292,7 +292,7 @@ macro_rules! metadata_records {
 
             /// The version that this release writes this record in: the one that Kafka writes at the finalized
             /// metadata.version.
-            pub fn write_version(&self) -> i16 {
+            pub(crate) fn write_version(&self) -> i16 {
                 match self {
                     $( Self::$variant(record) => {
                         let version: fn(&$struct) -> i16 = $write;
@@ -302,7 +302,7 @@ macro_rules! metadata_records {
             }
 
             /// The framed bytes of this record in `version`: a record's value on the log.
-            pub fn encode_version(&self, version: i16) -> Vec<u8> {
+            pub(crate) fn encode_version(&self, version: i16) -> Vec<u8> {
                 let mut out = Vec::with_capacity(64);
                 write_unsigned_varint(FRAME_VERSION, &mut out);
                 write_unsigned_varint(self.api_key() as u32, &mut out);
@@ -314,7 +314,7 @@ macro_rules! metadata_records {
             }
 
             /// Reads a framed record and the version that it was written in.
-            pub fn decode_with_version(bytes: &[u8]) -> Result<(Self, i16), RecordError> {
+            pub(crate) fn decode_with_version(bytes: &[u8]) -> Result<(Self, i16), RecordError> {
                 let mut reader = Reader::new(bytes);
                 let frame_version = reader.unsigned_varint()?;
                 if frame_version != FRAME_VERSION {
@@ -400,7 +400,6 @@ fn read_zk_migration_state(version: u32, reader: &mut Reader<'_>) -> Result<i8, 
 }
 
 /// Whether the cluster depends on ZooKeeper from this framed record on; `None` unless it is a `ZkMigrationStateRecord`.
-#[doc(hidden)]
 pub fn is_zookeeper_in_use(bytes: &[u8]) -> Option<bool> {
     const NEVER_MIGRATED: i8 = 0;
     const POST_MIGRATION: i8 = 3;

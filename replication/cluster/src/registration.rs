@@ -75,7 +75,6 @@ impl BrokerRegistrationRequest {
 /// same for all runs on one log directory. `place` identifies the directory as the running kernel
 /// knows it. Only one process at a time can hold its lock, so a new run with the same `place`
 /// proves that the old one has ended.
-#[doc(hidden)]
 pub fn incarnation_id(random: Uuid, place: u64) -> Uuid {
     Uuid::from_u64_pair(random.as_u64_pair().0, place)
 }
@@ -309,7 +308,6 @@ pub fn register_controller(request: ControllerRegistrationRequest) -> MetadataRe
 ///
 /// # Errors
 /// When it is `active`, the controller that decides.
-#[doc(hidden)]
 pub fn unregister_controller(
     image: &ClusterImage,
     active: i32,

@@ -14,7 +14,6 @@ pub const CLUSTER_METADATA_TOPIC: &str = highwater_types::CLUSTER_METADATA_TOPIC
 pub const CLUSTER_METADATA_TOPIC_ID: uuid::Uuid = uuid::Uuid::from_u128(1);
 
 /// The topics in which the coordinators keep their state.
-#[doc(hidden)]
 pub const COORDINATOR_TOPICS: [&str; 3] = [
     GROUP_METADATA_TOPIC,
     TRANSACTION_STATE_TOPIC,

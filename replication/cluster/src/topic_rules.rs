@@ -82,12 +82,12 @@ impl TopicRules {
     }
 
     /// The preferred leader: the first of `replicas` that is no observer.
-    pub fn preferred_leader(&self, replicas: &[BrokerId]) -> Option<BrokerId> {
+    pub(crate) fn preferred_leader(&self, replicas: &[BrokerId]) -> Option<BrokerId> {
         replicas.iter().copied().find(|id| !self.is_observer(*id))
     }
 
     /// Whether the partition is led by its preferred leader.
-    pub fn has_preferred_leader(&self, partition: &PartitionImage) -> bool {
+    pub(crate) fn has_preferred_leader(&self, partition: &PartitionImage) -> bool {
         partition.leader.is_some() && partition.leader == self.preferred_leader(&partition.replicas)
     }
 
@@ -97,20 +97,17 @@ impl TopicRules {
     }
 
     /// The ISR size that the leader of `partition` needs to commit, also during a reassignment.
-    #[doc(hidden)]
     pub fn min_isr_of(&self, partition: &PartitionImage) -> usize {
         self.min_isr_without(&partition.replicas, partition.uncounted_replicas())
     }
 
     /// Whether the ISR of `partition` is too small to commit.
-    #[doc(hidden)]
     pub fn is_under_min_isr(&self, partition: &PartitionImage) -> bool {
         partition.isr.len() < self.min_isr_of(partition)
     }
 
     /// The replicas that make `partition` under-replicated: those that should be in sync and are not. Observers and
     /// the replicas that a reassignment adds need not be.
-    #[doc(hidden)]
     pub fn missing_replicas(&self, partition: &PartitionImage) -> impl Iterator<Item = BrokerId> {
         // Without eligible leader replicas, the last replica stays in the ISR when it is lost.
         partition.replicas.iter().copied().filter(move |id| {

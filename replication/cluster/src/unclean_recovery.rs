@@ -70,7 +70,6 @@ pub struct RecoveryPass {
 
 /// For each live broker, the partitions whose wait for it has just outlasted the timeout. They keep
 /// waiting.
-#[doc(hidden)]
 pub type Overdue = BTreeMap<BrokerId, Vec<TopicPartition>>;
 
 /// The best candidate among the replicas that have reported so far.
@@ -142,7 +141,6 @@ impl UncleanRecovery {
     }
 
     /// Forgets the partitions that have a leader in `image`, or are gone.
-    #[doc(hidden)]
     pub fn forget_led(&mut self, image: &ClusterImage) {
         self.partitions
             .retain(|key, _| leaderless(image, *key).is_some());

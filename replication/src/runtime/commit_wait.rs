@@ -84,7 +84,6 @@ impl CommitWait {
     ///
     /// # Errors
     /// Those of [`committed`](Self::committed), or the leader is found to be [cut off](Partition::check_not_cut_off).
-    #[doc(hidden)]
     pub async fn committed_unless_cut_off(&self) -> Result<(), PartitionError> {
         self.wait(|| self.partition.check_not_cut_off()).await
     }

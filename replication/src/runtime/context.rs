@@ -118,7 +118,6 @@ impl ReplicaContext {
     }
 
     /// The end given to [`set_session`](Self::set_session), if any.
-    #[doc(hidden)]
     pub fn session_end(&self) -> Option<Instant> {
         let end_ms = self.session_end_ms.load(Ordering::Acquire);
         (end_ms < i64::MAX).then(|| self.started + Duration::from_millis(end_ms.unsigned_abs()))
@@ -129,7 +128,6 @@ impl ReplicaContext {
     }
 
     /// Set while some leaders are cut off, and another broker may be running in their place.
-    #[doc(hidden)]
     pub fn may_have_successors(&self) -> &AtomicBool {
         &self.may_have_successors
     }
@@ -196,7 +194,6 @@ impl ReplicaContext {
         &self.flushes
     }
 
-    #[doc(hidden)]
     pub fn follower_disks(&self) -> &FollowerDisks {
         &self.follower_disks
     }
@@ -237,7 +234,7 @@ impl ReplicaContext {
     /// Calls `decide` with a `Moment`, and returns its result. A `Moment` is what a leader's state
     /// machine needs from outside: the current time, `replica.lag.time.max.ms` and the brokers'
     /// registrations.
-    pub fn at_this_moment<T>(&self, decide: impl FnOnce(&Moment<'_>) -> T) -> T {
+    pub(crate) fn at_this_moment<T>(&self, decide: impl FnOnce(&Moment<'_>) -> T) -> T {
         let image = self.image();
         decide(&Moment {
             now_ms: self.now_ms(),

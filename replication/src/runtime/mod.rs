@@ -41,7 +41,6 @@ use std::pin::Pin;
 
 pub mod alter_partition;
 pub mod commit_wait;
-#[doc(hidden)]
 pub mod condition;
 pub mod context;
 mod deletion_queue;
@@ -49,7 +48,6 @@ mod disk_space;
 pub mod error;
 pub mod fetcher;
 mod flush_queues;
-#[doc(hidden)]
 pub mod follower_disks;
 pub mod leader_endpoint;
 pub mod log_names;
@@ -64,9 +62,7 @@ pub mod settings;
 mod stored_log_start;
 pub mod throttle;
 pub mod topic_settings;
-#[doc(hidden)]
 pub mod traffic;
-#[doc(hidden)]
 pub mod watch_group;
 
 #[cfg(test)]

@@ -83,7 +83,6 @@ impl OffsetWatch {
 
     /// As [`register`](Self::register), for a waiter that takes turns with others. It must drop its
     /// registration as soon as it is woken, because the next waiter sleeps until then.
-    #[doc(hidden)]
     #[must_use = "the waiter is taken off the list when this is dropped"]
     pub fn register_in_turn(
         self: &Arc<Self>,

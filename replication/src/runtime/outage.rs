@@ -11,7 +11,6 @@ const WARN_AFTER: Duration = Duration::from_secs(30);
 
 /// How long a client's request waits for the controller, if Apache Kafka would answer it without one. The requests behind
 /// it on its connection wait too.
-#[doc(hidden)]
 pub const CONTROLLER_WAIT: Duration = Duration::from_millis(1800);
 
 /// A series of failed requests to one node. Log each with [`log_at!`](crate::log_at), at the level

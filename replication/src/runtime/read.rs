@@ -73,7 +73,6 @@ impl PartitionRead {
     }
 
     /// The offset at which a reader goes on after this read, which began at `fetch_offset`.
-    #[doc(hidden)]
     #[must_use]
     pub fn next_offset(&self, fetch_offset: i64) -> i64 {
         (self.records.as_ref().map_or(0, end_offset)).max(fetch_offset)
@@ -249,7 +248,6 @@ impl Partition {
     ///
     /// `None` means that the fetch should not wait: the batches span segments, which one read never
     /// does, or are not in the page cache, or cannot be read.
-    #[doc(hidden)]
     #[must_use]
     pub fn bytes_between(&self, first_offset: i64, end_offset: i64) -> Option<usize> {
         let log = self.log();
@@ -382,7 +380,6 @@ impl Partition {
     ///
     /// # Errors
     /// Those of [`delete_records`](Self::delete_records).
-    #[doc(hidden)]
     pub fn begin_deleting_records(&self, before_offset: i64) -> Result<i64, PartitionError> {
         self.check_leader(None)?;
         let log = self.log();

@@ -38,7 +38,7 @@ impl Throttle {
     }
 
     /// Whether the rate is above the limit, so that throttled partitions have to wait.
-    pub fn is_exceeded(&self, now_ms: i64) -> bool {
+    pub(crate) fn is_exceeded(&self, now_ms: i64) -> bool {
         let (config, quota, queue) = &mut *self.0.lock();
         let is_exceeded = quota.is_exceeded(config, now_ms);
         queue.on_rate(is_exceeded, now_ms);

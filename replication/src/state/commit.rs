@@ -41,7 +41,7 @@ pub fn effective_min_isr(min_insync_replicas: usize, replica_count: usize) -> us
 ///
 /// Returns false for `NOT_ENOUGH_REPLICAS`; nothing may be written then.
 #[must_use]
-pub fn admit_append(acks: Acks, committed_isr: usize, effective_min_isr: usize) -> bool {
+pub(crate) fn admit_append(acks: Acks, committed_isr: usize, effective_min_isr: usize) -> bool {
     acks != Acks::All || committed_isr >= effective_min_isr
 }
 

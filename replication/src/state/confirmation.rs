@@ -24,7 +24,7 @@ use super::leader::LeaderState;
 
 /// For how long after a response the fetch that follows it confirms the leader. It has to cover two round trips and
 /// [`MAX_FETCH_WAIT_MS`], and bounds the time in which a deposed leader takes writes that are then lost.
-pub const CONFIRMATION_MS: i64 = 2000;
+pub(crate) const CONFIRMATION_MS: i64 = 2000;
 
 /// The longest that a broker without a session keeps a follower's fetch waiting.
 pub const MAX_FETCH_WAIT_MS: i64 = 500;
@@ -91,7 +91,7 @@ impl Confirmations {
 
     /// Notes a fetch whose session has the partition but skips it. That counts only for a follower whose fetch has been
     /// accepted in this epoch. Returns whether it counts.
-    pub fn on_idle_fetch(&mut self, follower: BrokerId, answered_ms: Option<i64>) -> bool {
+    pub(crate) fn on_idle_fetch(&mut self, follower: BrokerId, answered_ms: Option<i64>) -> bool {
         let known = self.followed_ms.iter_mut().find(|(id, _)| *id == follower);
         known.map(|(_, ms)| *ms = answered_ms.max(*ms)).is_some()
     }

@@ -202,7 +202,7 @@ impl FollowerState {
 
     /// When the back-off after an error ends, if there is one.
     #[must_use]
-    pub fn backed_off_until_ms(&self) -> Option<i64> {
+    pub(crate) fn backed_off_until_ms(&self) -> Option<i64> {
         match self.phase {
             Phase::BackedOff { until_ms } => Some(until_ms),
             Phase::Ready | Phase::Failed => None,

@@ -22,7 +22,7 @@
 
 /// The leader's side of the input to [`next_high_watermark`], all read under one lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct HighWatermarkInput {
+pub(crate) struct HighWatermarkInput {
     pub high_watermark: i64,
     /// The leader's own log end offset.
     pub log_end_offset: i64,
@@ -41,7 +41,7 @@ pub struct HighWatermarkInput {
 /// Each follower is given as its log end offset (-1 while unknown) and a function that tells
 /// whether the leader waits for it. The function is called only where the answer matters.
 #[must_use]
-pub fn next_high_watermark<W: FnOnce() -> bool>(
+pub(crate) fn next_high_watermark<W: FnOnce() -> bool>(
     input: HighWatermarkInput,
     followers: impl IntoIterator<Item = (i64, W)>,
 ) -> Option<i64> {

@@ -70,7 +70,7 @@ pub struct IsrState {
 impl IsrState {
     /// The state for an `isr` that the controller has committed, with no change pending.
     #[must_use]
-    pub fn committed_as(isr: Vec<BrokerId>) -> Self {
+    pub(crate) fn committed_as(isr: Vec<BrokerId>) -> Self {
         Self {
             committed: isr,
             pending: None,
@@ -92,7 +92,7 @@ impl IsrState {
 
     /// The size of the committed ISR, plus one if a replica is proposed to join.
     #[must_use]
-    pub fn maximal_len(&self) -> usize {
+    pub(crate) fn maximal_len(&self) -> usize {
         self.committed.len() + usize::from(self.candidate().is_some())
     }
 
@@ -144,7 +144,7 @@ impl IsrState {
 
     /// Drops the pending change, once the controller has said that it was not and never will be
     /// applied.
-    pub fn roll_back(&mut self) {
+    pub(crate) fn roll_back(&mut self) {
         self.pending = None;
     }
 }

@@ -73,7 +73,7 @@ pub struct LeaderState {
 impl LeaderState {
     /// Creates the state for a broker that has just been elected and did not lead the partition
     /// before. The effects start the new leader epoch at the log end offset.
-    pub fn on_become_leader(
+    pub(crate) fn on_become_leader(
         local_broker: BrokerId,
         leadership: &Leadership,
         config: LeaderConfig,
@@ -251,7 +251,6 @@ impl LeaderState {
     }
 
     /// The replicas that do not raise the effective minimum ISR, because they are being added.
-    #[doc(hidden)]
     #[must_use]
     pub fn uncounted_replicas(&self) -> &[BrokerId] {
         &self.uncounted

@@ -73,7 +73,7 @@ pub struct Moment<'a> {
 impl Moment<'static> {
     /// A placeholder for a leader without followers, which reads neither the clock nor the
     /// registrations.
-    pub const IRRELEVANT: Self = Self {
+    pub(crate) const IRRELEVANT: Self = Self {
         now_ms: 0,
         replica_lag_time_max_ms: 0,
         brokers: &NoBrokers,

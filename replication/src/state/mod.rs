@@ -15,9 +15,7 @@
 
 pub mod alter_partition;
 pub mod commit;
-#[doc(hidden)]
 pub mod conditional;
-#[doc(hidden)]
 pub mod confirmation;
 pub(crate) mod deletions;
 pub(crate) mod epoch_gaps;
@@ -32,7 +30,6 @@ pub mod isr;
 pub mod leader;
 pub mod leadership;
 pub(crate) mod missing_log;
-#[doc(hidden)]
 pub mod removals;
 pub mod replica;
 pub mod replica_progress;

@@ -161,7 +161,7 @@ impl ReplicaState {
 
     /// Whether this replica is a follower, and `leader_epoch` is its current leader epoch.
     #[must_use]
-    pub fn follows_in(&self, leader_epoch: LeaderEpoch) -> bool {
+    pub(crate) fn follows_in(&self, leader_epoch: LeaderEpoch) -> bool {
         self.role == ReplicaRole::Follower && self.leader_epoch == leader_epoch
     }
 

@@ -78,7 +78,7 @@ impl ReplicaProgress {
     /// that the high watermark can go on advancing. A new leader waits for the follower's first
     /// fetch. A follower outside the ISR counts as never caught up, so that it does not hold the
     /// high watermark back.
-    pub fn on_new_leader_epoch(
+    pub(crate) fn on_new_leader_epoch(
         &mut self,
         was_leader: bool,
         in_isr: bool,
@@ -155,7 +155,7 @@ impl ReplicaProgress {
     /// Whether the follower's broker may be in the ISR: it is neither fenced nor shutting down, and
     /// has not restarted since its last fetch (KIP-841, KIP-903).
     #[must_use]
-    pub fn is_isr_eligible(&self, registration: Option<BrokerStanding>) -> bool {
+    pub(crate) fn is_isr_eligible(&self, registration: Option<BrokerStanding>) -> bool {
         match (self.broker_epoch, registration) {
             (Some(fetched_as), Some(registration)) => {
                 registration.is_active

@@ -24,7 +24,7 @@ impl ReplicationQuota {
 
     /// Whether the average rate of the bytes recorded in the recent samples is above the configured
     /// bytes per second, so that throttled replication has to pause.
-    pub fn is_exceeded(&mut self, config: &QuotaConfig, now_ms: i64) -> bool {
+    pub(crate) fn is_exceeded(&mut self, config: &QuotaConfig, now_ms: i64) -> bool {
         if config.rate_bytes_per_second == i64::MAX {
             return false;
         }

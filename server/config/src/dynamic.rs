@@ -87,7 +87,6 @@ impl DynamicConfig {
     }
 
     /// The names of the listeners that a dynamic config has added, moved or removed.
-    #[doc(hidden)]
     pub fn changed_listeners(&self) -> BTreeSet<String> {
         let (before, now) = (&self.started.listeners, &self.current().listeners);
         (before.iter().chain(now))
@@ -162,7 +161,6 @@ impl DynamicConfig {
     ///
     /// # Errors
     /// With the key to set.
-    #[doc(hidden)]
     pub fn check_stored_restrictions(
         &self,
         this_broker: &BTreeMap<String, String>,
@@ -436,7 +434,6 @@ impl DynamicConfig {
     }
 
     /// The value in effect for a group that has `text` stored for `key`; `None` if it counts as not set.
-    #[doc(hidden)]
     pub fn group_value(&self, key: GroupKey, text: &str) -> Option<String> {
         let current = self.current();
         let broker = BrokerSettings {

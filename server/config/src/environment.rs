@@ -20,7 +20,6 @@ const NOT_KEYS: &[&str] = &[
 ];
 
 /// The variables of other images that are neither keys nor honoured here.
-#[doc(hidden)]
 pub const VARIABLES_WITHOUT_EFFECT: &[&str] = &[
     // For the JVM and its logging.
     "BITNAMI_DEBUG",

@@ -272,7 +272,6 @@ pub fn validate_group(
 }
 
 impl GroupKey {
-    #[doc(hidden)]
     pub fn config_type(&self) -> ConfigType {
         match self.kind {
             Kind::Number(..) | Kind::Count(_) => ConfigType::Int,
@@ -284,7 +283,6 @@ impl GroupKey {
     }
 
     /// The default, unless a key of the broker sets it.
-    #[doc(hidden)]
     pub fn default(&self) -> Option<&'static str> {
         match self.kind {
             Kind::Number(..) | Kind::Count(_) | Kind::Long | Kind::Tags | Kind::Assignor => None,
@@ -294,7 +292,6 @@ impl GroupKey {
     }
 
     /// Whether DescribeConfigs leaves it out unless it is set, as in Kafka.
-    #[doc(hidden)]
     pub fn is_internal(&self) -> bool {
         keys::find(&format!("group.{}", self.name)).is_some_and(|key| key.internal)
     }

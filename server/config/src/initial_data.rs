@@ -31,14 +31,12 @@ impl InitialRecords {
 }
 
 impl StaticConfig {
-    #[doc(hidden)]
     pub fn initial_schemas(&self) -> Vec<PathBuf> {
         self.listed_files(INITIAL_SCHEMAS)
             .map(PathBuf::from)
             .collect()
     }
 
-    #[doc(hidden)]
     pub fn initial_records(&self) -> Vec<InitialRecords> {
         self.listed_files(INITIAL_RECORDS)
             .map(InitialRecords::parse)

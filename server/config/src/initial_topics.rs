@@ -37,7 +37,6 @@ pub(crate) fn of_variable(value: &str) -> String {
 
 impl InitialTopic {
     /// A topic that a broker needs: as its entry describes it if it is `listed`, and otherwise with so many partitions.
-    #[doc(hidden)]
     pub fn required(name: &str, partitions: i32, listed: Option<&Self>) -> Self {
         Self {
             name: name.to_owned(),
@@ -162,7 +161,6 @@ fn split_outside_brackets<'a>(text: &'a str, separators: &[&str]) -> Vec<&'a str
 
 impl StaticConfig {
     /// The entries of `create.topics`, without the optional ones that cannot be read.
-    #[doc(hidden)]
     pub fn initial_topics(&self) -> &[InitialTopic] {
         &self.initial_topics.topics
     }

@@ -23,7 +23,6 @@ const NEVER_USED: &str = "SSLv2Hello SSLv2 SSLv3 TLSv1 TLSv1.1 DTLSv1.0 RC4 RC4_
     SHA1jdkCA&usageTLSServer SHA1usageSignedJAR&denyAfter2019-01-01 includejdk.disabled.namedCurves";
 
 /// The keys that system properties give a default; `side` is `server` or `client`.
-#[doc(hidden)]
 pub fn java_defaults(properties: &SystemProperties, side: &str) -> Vec<(String, String)> {
     let of_tls = [
         ("ssl.enabled.protocols", "protocols"),
@@ -43,7 +42,6 @@ pub fn java_defaults(properties: &SystemProperties, side: &str) -> Vec<(String, 
 ///
 /// # Errors
 /// A sentence with the variable and the property.
-#[doc(hidden)]
 pub fn check_java_options(
     properties: &SystemProperties,
     settings: &Settings,

@@ -268,7 +268,7 @@ impl ConfigKey {
     }
 
     /// What is accepted, as the end of a sentence.
-    pub fn expectation(&self) -> String {
+    pub(crate) fn expectation(&self) -> String {
         let (minimum, maximum) = match self.config_type {
             ConfigType::Short => (i64::from(i16::MIN), i64::from(i16::MAX)),
             ConfigType::Int => (i64::from(i32::MIN), i64::from(i32::MAX)),

@@ -10,7 +10,6 @@
 mod authorizer;
 mod bitnami_variables;
 mod broker_config;
-#[doc(hidden)]
 pub mod client_metrics;
 mod console;
 mod consumer_groups;
@@ -32,7 +31,6 @@ mod key;
 pub mod keys;
 mod layers;
 mod listeners;
-#[doc(hidden)]
 pub mod log_levels;
 mod memory_defaults;
 mod metrics;
@@ -50,55 +48,39 @@ mod schema_registry;
 mod secret;
 mod security;
 pub mod settings;
-#[doc(hidden)]
 pub mod share;
 mod start_checks;
 mod static_config;
 mod stray_keys;
-#[doc(hidden)]
 pub mod streams;
 pub mod text;
 mod value;
 
 pub use authorizer::{AuthorizerConfig, STANDARD_AUTHORIZER};
-#[doc(hidden)]
 pub use bitnami_variables::is_yes;
 pub use broker_config::BrokerConfig;
-#[doc(hidden)]
 pub use console::ConsoleAccess;
-#[doc(hidden)]
+pub use container::container_file;
 pub use container::data_dir::unused_volume_warnings;
-#[doc(hidden)]
 pub use container::other_container_file;
-pub use container::{container_defaults, container_file};
-#[doc(hidden)]
 pub use cordon::{CORDONED_LOG_DIRS, only_uncordons};
 pub use description::{BrokerConfigEntry, ConfigSource, ConfigSynonym};
 pub use documentation::markdown;
-#[doc(hidden)]
 pub use duration::iso_duration_ms;
 pub use dynamic::{DynamicConfig, DynamicScope};
-#[doc(hidden)]
 pub use environment::VARIABLES_WITHOUT_EFFECT;
 pub use environment::{VARIABLE_PREFIX, environment_properties};
 pub use error::ConfigError;
-#[doc(hidden)]
 pub use given::{Origin, Sources};
 pub use group_settings::{GROUP_KEYS, GroupKey};
-#[doc(hidden)]
 pub use group_settings::{group_keys, validate_group};
 pub use http::{HTTP_LISTENERS, HTTP_SASL_USERS, HttpAddress, HttpLogin, HttpSecurityConfig};
-#[doc(hidden)]
 pub use initial_data::{INITIAL_RECORDS, INITIAL_SCHEMAS, InitialRecords};
-#[doc(hidden)]
 pub use initial_topics::InitialTopic;
-#[doc(hidden)]
 pub use java_options::{check_java_options, java_defaults};
 pub use key::{Allowed, ConfigKey, Support, UpdateMode};
 pub use listeners::{ListenerConfig, SecurityProtocol};
-#[doc(hidden)]
 pub use memory_defaults::Budget;
-#[doc(hidden)]
 pub use metrics::MetricsConfig;
 pub use notice::ConfigNotice;
 pub use properties::{parse_properties, read_properties_file};
@@ -106,7 +88,6 @@ pub use property::{Property, drop_overridden};
 pub use providers::{is_provider_key, resolve_references};
 pub use reconfiguration::LISTENER_KEYS;
 pub use roles::{MAX_VOTERS, ProcessRoles, QuorumConfig, QuorumVoter, parse_voters};
-#[doc(hidden)]
 pub use schema_registry::{REGISTRY_LISTENERS, SchemaRegistryConfig};
 pub use secret::Secret;
 pub use security::{

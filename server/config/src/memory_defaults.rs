@@ -49,20 +49,17 @@ impl Budget {
 
 impl StaticConfig {
     /// The bytes of a budget in a process that may use `memory_bytes`.
-    #[doc(hidden)]
     pub fn budget(&self, budget: Budget, memory_bytes: usize) -> usize {
         (self.given_budget(budget)).unwrap_or(budget.within(memory_bytes))
     }
 
     /// The bytes of a budget, if it is set.
-    #[doc(hidden)]
     pub fn given_budget(&self, budget: Budget) -> Option<usize> {
         let given = self.entries().get(budget.key)?.trim().parse().ok();
         given.filter(|bytes| *bytes > 0)
     }
 
     /// A budget as the bound of a kind of state, which has no limit unless it is set.
-    #[doc(hidden)]
     pub fn bound(&self, budget: Budget, eighths: fn(Growth) -> usize) -> Bound {
         let (key, limit) = (budget.key, self.given_budget(budget));
         Bound {
@@ -74,7 +71,6 @@ impl StaticConfig {
     }
 
     /// The value of `process.memory.max.bytes`, unless it is -1.
-    #[doc(hidden)]
     pub fn given_memory(&self) -> Option<u64> {
         self.entries().get(PROCESS_MEMORY)?.trim().parse().ok()
     }

@@ -5,7 +5,6 @@ use crate::keys;
 
 impl ConfigError {
     /// A [`ConfigError::MalformedOverride`] with no more of the argument than what looks like a key.
-    #[doc(hidden)]
     pub fn malformed_override(text: &str) -> Self {
         let key = keys::without_value(text.trim());
         let is_key = key.contains('.')

@@ -53,7 +53,6 @@ pub struct ListenerSecurityConfig {
 
 impl ListenerSecurityConfig {
     /// What must stay while the listener is open: all but its key store and its trust store.
-    #[doc(hidden)]
     pub fn without_stores(&self) -> Self {
         let mut listener = self.clone();
         let mechanisms = listener.mechanisms.iter_mut();

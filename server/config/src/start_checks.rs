@@ -17,7 +17,6 @@ impl StaticConfig {
     ///
     /// # Errors
     /// Names each restriction that is asked for and would have no effect.
-    #[doc(hidden)]
     pub fn check_protection(&self, config: &BrokerConfig) -> Result<Vec<String>, ConfigError> {
         let mut findings = self.of_image.findings.clone();
         let protection = Protection {

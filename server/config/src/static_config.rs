@@ -75,7 +75,6 @@ impl StaticConfig {
     }
 
     /// The SCRAM users that the variables give a new cluster: mechanism, name and password.
-    #[doc(hidden)]
     pub fn initial_users(&self) -> &[(Mechanism, String, Secret)] {
         &self.of_image.users
     }
@@ -164,7 +163,6 @@ impl Sources {
     }
 
     /// The data directories that these entries name, even if other entries are invalid; none if that cannot be told.
-    #[doc(hidden)]
     #[must_use]
     pub fn data_dirs(&self) -> Vec<std::path::PathBuf> {
         let entries = self.resolve().and_then(|given| match self.origin {

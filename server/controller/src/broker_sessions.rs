@@ -109,7 +109,6 @@ impl BrokerSessions {
     }
 
     /// Has the controller look for better leaders, since a heartbeat has reported a full disk.
-    #[doc(hidden)]
     pub fn on_full_disk(&self) {
         self.full_disk.notify_one();
     }
@@ -120,7 +119,7 @@ impl BrokerSessions {
     }
 
     /// Waits until the heartbeat connection of some broker ends. Only one task may wait.
-    pub async fn until_disconnected(&self) {
+    pub(crate) async fn until_disconnected(&self) {
         self.disconnected.notified().await;
     }
 }

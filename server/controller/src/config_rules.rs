@@ -49,7 +49,6 @@ impl ServerConfigRules {
     }
 
     /// Adds the `node.id`s of the quorum's voters, for [`ConfigRules::is_voter`].
-    #[doc(hidden)]
     pub fn with_voters(self, voters: Vec<i32>) -> Self {
         Self { voters, ..self }
     }

@@ -15,7 +15,6 @@ const METADATA_VERSION: i16 = 33;
 
 /// Level 1 tells operators that the voters can be changed at run time (KIP-853), although Highwater allows that at
 /// either level. As in Kafka, a node without `controller.quorum.voters` reports level 1 whatever the metadata says.
-#[doc(hidden)]
 pub const KRAFT_VERSION_FEATURE: &str = "kraft.version";
 
 /// The name, lowest level and highest level of each supported feature. A new cluster starts at the highest level,

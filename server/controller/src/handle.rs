@@ -104,14 +104,12 @@ impl ControllerHandle {
 
     /// The publisher of the committed images, on which the controller decides. It is ahead of
     /// [`publisher`](Self::publisher) while this node's broker is applying a change.
-    #[doc(hidden)]
     pub fn committed(&self) -> &Arc<MetadataPublisher> {
         &self.committed
     }
 
     /// Waits until this node's broker has applied all metadata that is committed when the wait begins. Gives up once
     /// the broker [is overdue](Self::is_overdue).
-    #[doc(hidden)]
     pub fn until_published(&self) -> impl Future<Output = ()> + Send + use<> {
         let committed = self.committed.published_offset();
         let mut published = self.publisher.published_offset();
@@ -129,7 +127,6 @@ impl ControllerHandle {
 
     /// Whether this node's broker has had metadata to apply for 5 s without progress, as on a hung disk.
     /// [`image`](Self::image) is out of date then, and responses stop waiting for the broker.
-    #[doc(hidden)]
     pub fn is_overdue(&self) -> bool {
         *self.is_overdue.borrow()
     }
@@ -167,7 +164,7 @@ impl ControllerHandle {
         self.server.as_ref()
     }
 
-    pub fn has_controller_role(&self) -> bool {
+    pub(crate) fn has_controller_role(&self) -> bool {
         self.requests.is_some()
     }
 
@@ -212,7 +209,6 @@ impl ControllerHandle {
     /// Like [`submit`](Self::submit), but returns once the records are committed, without waiting for this node's
     /// broker to apply them. It is for work such as fencing, which must go on while that broker is stuck. Its error tells a
     /// refusal from an unknown outcome.
-    #[doc(hidden)]
     pub fn commit<R, F>(
         &self,
         decide: F,
@@ -247,7 +243,6 @@ impl ControllerHandle {
     }
 
     /// The current epoch if this node is the active controller.
-    #[doc(hidden)]
     pub fn active_epoch(&self) -> Option<i32> {
         let epoch = self.active_controller().borrow().as_ref()?.epoch;
         self.is_active().then_some(epoch)

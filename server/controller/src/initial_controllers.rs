@@ -69,7 +69,6 @@ impl InitialControllers {
     ///
     /// # Errors
     /// When the file cannot be read.
-    #[doc(hidden)]
     pub fn read(dir: &Path) -> Result<Option<Self>, MetadataError> {
         read_text(&dir.join(FILE_NAME), |text| match text.trim() {
             "standalone" => Ok(Self::Standalone),

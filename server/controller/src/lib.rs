@@ -73,13 +73,10 @@ mod tests;
 pub use background::ControllerBackground;
 pub use broker_sessions::BrokerSessions;
 pub use config_rules::{ServerConfigRules, replication_defaults, topic_defaults};
-#[doc(hidden)]
 pub use counters::QuorumCounters;
 pub use election_inputs::ElectionInputs;
-#[doc(hidden)]
 pub use error::CommitError;
 pub use error::ControllerError;
-#[doc(hidden)]
 pub use features::KRAFT_VERSION_FEATURE;
 pub use features::{finalized_features, supported_features};
 pub use handle::{ControllerHandle, Decision};
@@ -87,16 +84,13 @@ pub use initial_controllers::InitialControllers;
 pub use initial_credentials::{InitialCredentials, scram_record};
 pub use initial_features::InitialFeatures;
 pub use log_end_reports::LogEndReports;
-#[doc(hidden)]
 pub use process_probe::{is_listening, is_refusing, processes_gone};
 pub use quorum::{
     QUORUM_API_KEY, QuorumServer, QuorumSettings, QuorumVote, is_rebuilt, mark_rebuilt,
     replay_quorum_log,
 };
 pub use quorum_view::{ControllerNode, QuorumReplica, QuorumStatus, QuorumView};
-#[doc(hidden)]
 pub use reserve::Reserve;
-#[doc(hidden)]
 pub use scram_notes::{ScramNotes, jaas_users_features, sweep_deleted_users};
 pub use start::{Controller, ControllerSettings};
 pub use voter_set::{VoterChange, VoterChangeError, VoterSet};

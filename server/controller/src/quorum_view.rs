@@ -169,7 +169,6 @@ impl QuorumView {
     }
 
     /// The counters behind this node's metrics of the quorum.
-    #[doc(hidden)]
     pub fn counters(&self) -> &QuorumCounters {
         &self.counters
     }
@@ -187,7 +186,6 @@ impl QuorumView {
         self.voters.borrow().voters.clone()
     }
 
-    #[doc(hidden)]
     pub fn voter_ids(&self) -> Vec<i32> {
         self.voters.borrow().voters.iter().map(|it| it.id).collect()
     }
@@ -197,20 +195,17 @@ impl QuorumView {
     }
 
     /// Whether this node votes with the directory that it runs on, by the newest membership that it knows to be committed.
-    #[doc(hidden)]
     pub fn is_committed_voter(&self) -> bool {
         *self.is_committed_voter.lock() == Some(true)
     }
 
     /// Whether this node has the controller role but is no committed voter, even if a voter has its `node.id`.
-    #[doc(hidden)]
     pub fn is_without_vote(&self) -> bool {
         *self.is_committed_voter.lock() == Some(false)
     }
 
     /// Whether this controller is a learner, and no voter has its `node.id`. The voters alone do not show that: an
     /// emptied voter replays memberships from before it joined.
-    #[doc(hidden)]
     pub fn is_observer(&self) -> bool {
         *self.is_observer.lock()
     }
@@ -278,7 +273,6 @@ impl QuorumView {
     /// How long this node has not heard from an active controller, which is how old its metadata may be; `None` if it
     /// has not since its start. [`leader_id`](Self::leader_id) does not tell: a dead leader stays the known one until
     /// another is elected.
-    #[doc(hidden)]
     pub fn silence(&self) -> Option<Duration> {
         if self.is_active() {
             return Some(Duration::ZERO);
@@ -288,7 +282,6 @@ impl QuorumView {
 
     /// The voters that have not answered for `limit`. Empty unless this node has been the active controller for that
     /// long.
-    #[doc(hidden)]
     pub fn silent_voters(&self, limit: Duration) -> BTreeSet<i32> {
         let knows = self.is_active() && self.changed_at.lock().elapsed() > limit;
         let now_ms = clock::now_ms();
@@ -303,7 +296,6 @@ impl QuorumView {
     }
 
     /// Records that this node has just heard from the active controller, which resets [`silence`](Self::silence).
-    #[doc(hidden)]
     pub fn on_leader_heard(&self) {
         *self.heard_at.lock() = Some(clock::now());
     }
@@ -372,7 +364,7 @@ impl QuorumView {
 
     /// Records that the process of the controller `id` has ended, or that it answers again. Only a voter can be marked
     /// as gone.
-    pub fn set_gone(&self, id: i32, is_gone: bool) {
+    pub(crate) fn set_gone(&self, id: i32, is_gone: bool) {
         // A former controller may live on as a broker.
         let is_gone =
             is_gone && self.is_voter(id) && !self.replicas.lock().observers.contains_key(&id);

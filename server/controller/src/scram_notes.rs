@@ -35,7 +35,6 @@ const IN_JAAS: &str = "scram.jaas.";
 const LISTENERS_CHANGED: &str = "scram.listeners.changed.";
 
 /// The salt secret and the deleted users of one metadata image.
-#[doc(hidden)]
 #[derive(Clone, Default)]
 pub struct ScramNotes(Option<Arc<ConfigMap>>);
 

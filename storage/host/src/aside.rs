@@ -17,7 +17,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 
 /// A lock that is held for longer than this is held by somebody who waits for the disk.
-pub const BRIEF_HOLD: Duration = Duration::from_millis(1);
+pub(crate) const BRIEF_HOLD: Duration = Duration::from_millis(1);
 
 #[cfg(feature = "tokio")]
 thread_local! {
@@ -70,7 +70,6 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 ///
 /// While no thread is in [`run`], the answer is no without that wait, because callers would queue twice for a lock that
 /// is merely busy. If its holder waits for the disk unannounced, the first caller of [`lock`] reveals that.
-#[doc(hidden)]
 #[inline]
 pub fn is_held_up<T>(mutex: &Mutex<T>) -> bool {
     WAITING_THREADS.load(Relaxed) > 0

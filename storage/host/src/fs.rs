@@ -131,7 +131,6 @@ pub fn check_writeback(file: &File) -> io::Result<()> {
 }
 
 /// Keeps a cut of `file` at `position` from [changing bytes that a socket holds](crate::system::detach_page).
-#[doc(hidden)]
 pub fn detach_page(file: &File, path: &Path, position: u64) -> io::Result<()> {
     host::with(|host| host.detach_page(file, path, position))
 }
@@ -161,13 +160,11 @@ pub fn space(path: impl AsRef<Path>) -> io::Result<Space> {
 }
 
 /// As [`space`], but for root the blocks that are kept from other users count as usable.
-#[doc(hidden)]
 pub fn writable_space(path: impl AsRef<Path>) -> io::Result<Space> {
     host::with(|host| host.writable_space(path.as_ref()))
 }
 
 /// Writes `len` bytes that no file system can compress, and syncs them: some take the space only then.
-#[doc(hidden)]
 pub fn occupy(file: &File, len: usize) -> io::Result<()> {
     let mut state = u64::from(crate::random::u32()) | 1 << 63;
     let mut bytes = Vec::with_capacity(len + 8);

@@ -47,13 +47,11 @@ pub trait Host: Send + Sync + 'static {
 
     /// The bytes that the allocator has handed out, by which a node [admits state](crate::memory). `None` if that is not
     /// known, or says nothing about this node.
-    #[doc(hidden)]
     fn allocated_bytes(&self) -> Option<usize> {
         crate::memory::ALLOCATOR.get()?()
     }
 
     /// See [`crate::node_name`].
-    #[doc(hidden)]
     fn node_name(&self) -> Option<&str> {
         Some("")
     }
@@ -172,7 +170,6 @@ pub trait Host: Send + Sync + 'static {
     }
 
     /// See [`crate::fs::detach_page`].
-    #[doc(hidden)]
     fn detach_page(&self, file: &File, path: &Path, position: u64) -> io::Result<()> {
         system::detach_page(file, path, position)
     }
@@ -208,7 +205,6 @@ pub trait Host: Send + Sync + 'static {
     }
 
     /// See [`crate::fs::writable_space`].
-    #[doc(hidden)]
     fn writable_space(&self, path: &Path) -> io::Result<Space> {
         self.space(path)
     }
@@ -313,14 +309,12 @@ pub fn memory_limit() -> Option<u64> {
 }
 
 /// [`memory_limit`], or 4 GiB where the system does not tell.
-#[doc(hidden)]
 pub fn process_memory() -> usize {
     usize::try_from(memory_limit().unwrap_or(4 << 30)).unwrap_or(usize::MAX)
 }
 
 /// The name under which this thread logs, where one process runs several nodes; elsewhere it is empty. `None` if its
 /// node has been killed, so that its messages are dropped.
-#[doc(hidden)]
 pub fn node_name() -> Option<String> {
     with(|host| host.node_name().map(str::to_owned))
 }

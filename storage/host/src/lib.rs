@@ -9,28 +9,21 @@
 
 #[cfg(feature = "tokio")]
 mod addresses;
-#[doc(hidden)]
 pub mod aside;
 pub mod clock;
-#[doc(hidden)]
 pub mod disk_calls;
 pub mod fs;
-#[doc(hidden)]
 pub mod guarded;
 #[cfg(feature = "tokio")]
-#[doc(hidden)]
 pub mod held_port;
 mod host;
-#[doc(hidden)]
 pub mod java;
-#[doc(hidden)]
 pub mod memory;
 #[cfg(feature = "tokio")]
 pub mod net;
 pub mod random;
 pub mod read_errors;
 #[cfg(feature = "tokio")]
-#[doc(hidden)]
 pub mod signals;
 #[cfg(feature = "tokio")]
 mod socket;
@@ -41,9 +34,7 @@ pub mod system;
 pub mod task;
 #[cfg(feature = "testing")]
 pub mod testing;
-#[doc(hidden)]
 pub mod text;
 
-#[doc(hidden)]
 pub use host::node_name;
 pub use host::{Entered, Host, enter, inherit, memory_limit, process_memory};

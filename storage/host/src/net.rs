@@ -20,7 +20,6 @@ pub fn resolve(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
 }
 
 /// Whether `address`, whose port has to be 0, is one of this machine. Sends nothing.
-#[doc(hidden)]
 pub fn is_own_address(address: SocketAddr) -> bool {
     let can_bind = |address| addresses::bind(vec![address], BindOptions::default()).is_ok();
     let unassigned: IpAddr = match address.ip() {
@@ -48,7 +47,6 @@ fn is_its_own_source(ip: IpAddr) -> bool {
 }
 
 /// What a listener on 127.0.0.1 is bound to.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loopback {
     /// The user has chosen the address, and gets no other.
@@ -61,7 +59,6 @@ pub enum Loopback {
 /// port, their addresses. Blocks as [`resolve`] does.
 ///
 /// Fails if the port is in use on the address that the socket would report. Another address is left out with a warning.
-#[doc(hidden)]
 pub fn bind(
     neighbours: &[&str],
     name: &str,
@@ -86,7 +83,6 @@ pub fn bind(
 }
 
 /// Listens on `port` of 127.0.0.1, and of `::1` where that can be had. Must run inside a tokio runtime.
-#[doc(hidden)]
 pub fn listen_on_loopback(port: u16) -> io::Result<Box<dyn ListeningSocket>> {
     let options = BindOptions::default();
     bind(&[], "127.0.0.1", port, options, Loopback::Both)?.listen(1024)

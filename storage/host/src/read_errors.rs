@@ -121,7 +121,6 @@ pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
 }
 
 /// Lets sockets send parts of a registered map from `file`, which it shows from the start, while that is open.
-#[doc(hidden)]
 pub fn set_source(map: &[u8], file: &Arc<File>) {
     let source = Arc::new(Source {
         file: Arc::downgrade(file),
@@ -133,7 +132,6 @@ pub fn set_source(map: &[u8], file: &Arc<File>) {
 }
 
 /// Makes all later writes send from the map itself, because its file is about to change.
-#[doc(hidden)]
 pub fn forbid_source(map: &[u8]) {
     with_map(map.as_ptr().addr(), |map| {
         (map.source, map.may_have_source) = (None, false);
@@ -141,7 +139,6 @@ pub fn forbid_source(map: &[u8]) {
 }
 
 /// Has the page faults of a registered map count as calls in the log directory that holds `folder`.
-#[doc(hidden)]
 pub fn set_folder(map: &[u8], folder: &Path) {
     let calls = DiskCalls::around(folder);
     with_map(map.as_ptr().addr(), |map| {
@@ -151,20 +148,17 @@ pub fn set_folder(map: &[u8], folder: &Path) {
 
 /// Asks whoever holds a part of a registered map to drop it, because a full disk needs the space of its deleted file.
 /// The bytes stay readable.
-#[doc(hidden)]
 pub fn recall(map: &[u8]) {
     with_map(map.as_ptr().addr(), |map| map.is_recalled = true);
 }
 
 /// Whether `bytes` are part of a map that was [recalled](recall).
-#[doc(hidden)]
 pub fn is_recalled(bytes: &[u8]) -> bool {
     with_map(bytes.as_ptr().addr(), |map| map.is_recalled) == Some(true)
 }
 
 /// Tells the disk watchdog that `bytes` are being read, until the result is dropped. `None` if they are not part of a
 /// log's map.
-#[doc(hidden)]
 pub fn begin_reading(bytes: &[u8]) -> Option<Call> {
     with_map(bytes.as_ptr().addr(), |map| {
         Some(map.calls.as_ref()?.begin())
@@ -174,7 +168,6 @@ pub fn begin_reading(bytes: &[u8]) -> Option<Call> {
 /// Like [`begin_reading`] for the largest of `slices` that are about to be sent; `None` for a small response. Their
 /// pages were cached when the response was made, so only one that is large enough to wait for its socket can have lost
 /// any.
-#[doc(hidden)]
 #[inline]
 pub fn begin_sending(slices: &[IoSlice<'_>]) -> Option<Call> {
     if slices.iter().map(|slice| slice.len()).sum::<usize>() < MIN_SENDFILE_BYTES {

@@ -67,21 +67,18 @@ impl Stream {
     }
 
     /// Asks the kernel whether the peer has closed the connection, which it knows before any task is woken for that.
-    #[doc(hidden)]
     pub fn has_peer_closed(&self) -> bool {
         let peek = |tcp| SockRef::from(tcp).peek(&mut [MaybeUninit::uninit()]);
         matches!(self.tcp().map(peek), Some(Ok(0)))
     }
 
     /// The bytes that have arrived and wait in the kernel; 0 if that is not known.
-    #[doc(hidden)]
     pub fn unread_bytes(&self) -> usize {
         let unread = self.tcp().and_then(|tcp| ioctl_fionread(tcp).ok());
         unread.unwrap_or(0) as usize
     }
 
     /// The bytes that were written and that the peer has not acknowledged; 0 if that is not known.
-    #[doc(hidden)]
     pub fn unacknowledged_bytes(&self) -> usize {
         let queued = self.tcp().and_then(|tcp| send_queue_bytes(tcp.as_fd()));
         queued.unwrap_or(0)
@@ -105,7 +102,6 @@ impl Stream {
 
     /// As a vectored write, but a large slice of a log's map leaves by `sendfile` where the system can. Its pages must be
     /// in the page cache, and so must [those behind it](crate::system::SENDFILE_MARGIN_BYTES).
-    #[doc(hidden)]
     #[inline]
     pub fn poll_write_mapped(
         &mut self,

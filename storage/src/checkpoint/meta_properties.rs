@@ -51,7 +51,6 @@ impl MetaProperties {
     }
 
     /// Whether `log_dir` has a readable `meta.properties` of version 0, which only ZooKeeper brokers create.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_version_0(log_dir: &Path) -> bool {
         let Ok(Some(text)) = read_text(&log_dir.join(META_PROPERTIES)) else {

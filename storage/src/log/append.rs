@@ -78,7 +78,6 @@ impl Log {
     ///
     /// # Errors
     /// Those of [`validate_produced`].
-    #[doc(hidden)]
     pub fn validate(
         &self,
         records: &Bytes,
@@ -110,7 +109,6 @@ impl Log {
     /// # Errors
     /// Those of [`Log::append_as_leader`], and the refusals of `check`, for the first batch. The others have not
     /// been checked then.
-    #[doc(hidden)]
     pub fn append_validated(
         &self,
         batches: &[ValidatedBatch],
@@ -248,13 +246,11 @@ impl Log {
 
     /// How many more bytes of producers' records a follower may copy to this log's disk; `u64::MAX` if there is no
     /// floor of free space. Does not touch the disk.
-    #[doc(hidden)]
     pub fn space_for_followers(&self) -> u64 {
         self.location.load().log_dir.left_for_followers()
     }
 
     /// Whether this log's disk is at its floor of free space, or a write has found it full. Does not touch the disk.
-    #[doc(hidden)]
     pub fn is_disk_full(&self) -> bool {
         self.location.load().log_dir.is_full()
     }

@@ -12,7 +12,6 @@ use crate::errors::StorageError;
 use super::Log;
 
 /// The guard that [`Log::expect_truncation`] returns. While it lives, the log's checkpoint entries stay lowered.
-#[doc(hidden)]
 #[derive(Debug)]
 #[must_use = "the truncation is expected only until this is dropped"]
 pub struct ExpectedTruncation(Arc<Log>);
@@ -29,7 +28,6 @@ impl Log {
     /// Announces that the log is about to be truncated to `offset`. The next write of the checkpoints lowers this log's
     /// recovery point and high watermark too, so that the truncations of many logs share one write. Does not wait for
     /// the disk.
-    #[doc(hidden)]
     pub fn expect_truncation(self: &Arc<Self>, offset: i64) -> ExpectedTruncation {
         self.expected_end_offset.store(offset, Ordering::SeqCst);
         let log_dir = &self.location().log_dir;

@@ -59,7 +59,6 @@ use crate::segment::{CLEANED_SUFFIX, LOG_FIRST, Segment, file_name};
 
 impl Log {
     /// Whether `cleanup.policy` includes `compact`.
-    #[doc(hidden)]
     pub fn is_compacted(&self) -> bool {
         self.config.load().cleanup_policy.compact
     }

@@ -43,8 +43,11 @@ impl Log {
     ///
     /// # Errors
     /// When the state of the evicted producers cannot be read.
-    #[doc(hidden)]
-    pub fn look_up_producer_of(&self, records: &[u8], now_ms: i64) -> Result<(), StorageError> {
+    pub(crate) fn look_up_producer_of(
+        &self,
+        records: &[u8],
+        now_ms: i64,
+    ) -> Result<(), StorageError> {
         if self.has_evicted_files.load(Ordering::Relaxed)
             && let Ok(header) = BatchHeader::parse(records)
             && header.has_producer_id()

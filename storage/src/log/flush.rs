@@ -36,7 +36,7 @@ impl Log {
     }
 
     /// Forces everything below `offset` to disk. Callers that wait for each other share the work.
-    pub fn flush_below(&self, offset: i64) -> Result<(), StorageError> {
+    pub(crate) fn flush_below(&self, offset: i64) -> Result<(), StorageError> {
         if self.recovery_point() >= offset {
             return Ok(());
         }

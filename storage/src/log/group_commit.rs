@@ -14,14 +14,12 @@ use crate::errors::StorageError;
 
 impl Log {
     /// The offset below which the batches survive a power cut.
-    #[doc(hidden)]
     pub fn synced_offset(&self) -> i64 {
         self.synced_offset.load(SeqCst).max(self.recovery_point())
     }
 
     /// Whether `flush.messages` wants batches on disk that are not. Until they are, nothing above the
     /// [synced offset](Self::synced_offset) may be committed.
-    #[doc(hidden)]
     pub fn is_flush_owed(&self) -> bool {
         // A truncation may have removed the batches for which it was owed.
         let owed = self.flush_owed_offset.load(SeqCst);
@@ -43,7 +41,6 @@ impl Log {
     ///
     /// # Errors
     /// Those of [`Log::flush`].
-    #[doc(hidden)]
     pub fn flush_owed(&self) -> Result<(), StorageError> {
         let _flushing = self.flushing.lock();
         if !self.is_flush_owed() {

@@ -282,21 +282,18 @@ impl Log {
 
     /// Tells once at which offset the start has found a lost segment restored, and has removed the abort markers that
     /// stood in for it. Replicas that have copied those markers now differ from this log.
-    #[doc(hidden)]
     pub fn take_replaced_stand_in(&self) -> Option<i64> {
         self.replaced_stand_in.lock().take()
     }
 
     /// The lowest hole: an offset range whose records the start has found lost or doubtful, as after a segment file was
     /// removed. Holes that were truncated away or accepted since do not count.
-    #[doc(hidden)]
     pub fn first_hole(&self) -> Option<Range<i64>> {
         self.holes.read().first().map(|hole| hole.offsets.clone())
     }
 
     /// The last hole, if the log would be sound when it started there. `None` if nothing follows that hole, or if a
     /// transaction may have lost its marker in a hole: it would stay open wherever the log starts.
-    #[doc(hidden)]
     pub fn hole_before_intact_tail(&self) -> Option<Range<i64>> {
         let holes = self.holes.read();
         let last = holes.iter().max_by_key(|hole| hole.offsets.end)?;
@@ -309,14 +306,12 @@ impl Log {
 
     /// Whether one of the offset ranges that the start has found lost or doubtful (the holes) has no records at all, as
     /// opposed to records that may be from another history of the partition.
-    #[doc(hidden)]
     pub fn lacks_records(&self) -> bool {
         self.holes.read().iter().any(|hole| hole.is_empty)
     }
 
     /// Gives up on fetching the lost offset ranges (holes) that end at or before `offset` again: they are no longer
     /// reported, and readers skip what is missing.
-    #[doc(hidden)]
     pub fn accept_holes_below(&self, offset: i64) {
         self.forget_holes(|hole| hole.end <= offset);
     }

@@ -86,7 +86,6 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-#[doc(hidden)]
 pub use checkpoints::ExpectedTruncation;
 pub(crate) use compaction_types::{CompactionError, DirtyRange};
 pub(crate) use future::FutureLog;
@@ -94,12 +93,10 @@ use highwater_host::aside;
 pub(crate) use holes::check_complete;
 pub(crate) use idle::LogsInUse;
 pub(crate) use listing::LOG_STATE_FILES;
-#[doc(hidden)]
 pub use outdated::OutdatedLog;
 use parking_lot::{Mutex, RwLock};
 use recovery_mark::LastBatch;
 pub(crate) use recovery_mark::RECOVERY_MARK;
-#[doc(hidden)]
 pub use removals::{CopySource, Removals};
 use roll_clock::RollClock;
 pub use status::LogStatus;
@@ -309,14 +306,12 @@ impl Log {
     }
 
     /// Whether the watchdog has found a disk operation in the log directory that has lasted too long.
-    #[doc(hidden)]
     pub fn is_disk_hung(&self) -> bool {
         self.location.load().log_dir.calls.hangs()
     }
 
     /// Tells the watchdog of the log directory that a disk operation begins, so that it notices a disk that hangs. The
     /// operation ends when the result is dropped.
-    #[doc(hidden)]
     #[inline]
     pub fn begin_call(&self) -> highwater_host::disk_calls::Call {
         self.location.load().log_dir.calls.begin()
@@ -331,7 +326,7 @@ impl Log {
     ///
     /// # Errors
     /// When the log has another id, or the file cannot be written.
-    pub fn set_topic_id(&self, topic_id: TopicId) -> Result<(), StorageError> {
+    pub(crate) fn set_topic_id(&self, topic_id: TopicId) -> Result<(), StorageError> {
         let mut known = self.topic_id.lock();
         match *known {
             Some(found) if found == topic_id => Ok(()),
@@ -481,7 +476,6 @@ impl Log {
     }
 
     /// All leader epochs of the log with their start offsets, in order.
-    #[doc(hidden)]
     pub fn epoch_starts(&self) -> Vec<(i32, i64)> {
         let epochs = self.epochs.read();
         let entries = epochs.entries().iter();

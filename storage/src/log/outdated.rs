@@ -94,7 +94,6 @@ fn rename(from: &Path, to: &Path) -> Result<(), StorageError> {
 
 impl Log {
     /// What this replica had before [`Log::begin_new_copy`], as long as the new copy has not replaced it.
-    #[doc(hidden)]
     pub fn outdated_log(&self) -> Option<Arc<OutdatedLog>> {
         self.outdated.load_full().filter(|old| {
             self.log_end_offset() < old.needed_below && self.log_start_offset() < old.end_offset
@@ -102,7 +101,6 @@ impl Log {
     }
 
     /// Whether the files of an outdated log are there, be it replaced or not.
-    #[doc(hidden)]
     pub fn has_outdated_files(&self) -> bool {
         self.outdated.load().is_some()
     }
@@ -113,7 +111,6 @@ impl Log {
     ///
     /// # Errors
     /// When a file cannot be written; the log is as it was, or offline.
-    #[doc(hidden)]
     pub fn begin_new_copy(&self, offset: i64, needed_below: i64) -> Result<(), StorageError> {
         self.delete_outdated_log_if_replaced()?;
         self.flush()?;
@@ -145,7 +142,6 @@ impl Log {
     ///
     /// # Errors
     /// When its description cannot be written.
-    #[doc(hidden)]
     pub fn keep_outdated_log_until(&self, offset: i64) -> Result<(), StorageError> {
         let _rewriting = self.rewriting.lock();
         self.check_open()?;
@@ -247,7 +243,6 @@ impl Log {
     ///
     /// # Errors
     /// When the copy cannot be flushed, or a file cannot be removed.
-    #[doc(hidden)]
     pub fn delete_outdated_log(&self) -> Result<(), StorageError> {
         let _rewriting = self.rewriting.lock();
         self.check_open()?;
@@ -278,7 +273,6 @@ impl Log {
     ///
     /// # Errors
     /// When a file cannot be renamed.
-    #[doc(hidden)]
     pub fn set_aside_outdated_log(&self, now_ms: i64) -> Result<(), StorageError> {
         let rewriting = self.rewriting.lock();
         self.check_open()?;

@@ -160,7 +160,6 @@ impl Log {
     }
 
     /// The sequence of the last record that the log has of this producer in this epoch.
-    #[doc(hidden)]
     pub fn last_sequence(&self, producer_id: i64, producer_epoch: i16) -> Option<i32> {
         let producers = &aside::lock(&self.writer).producers;
         producers.last_sequence(producer_id, producer_epoch)
@@ -168,14 +167,12 @@ impl Log {
 
     /// Whether the log keeps the state of this producer, in memory or on disk. If the disk does not tell, the answer is
     /// yes, and an append reports the error.
-    #[doc(hidden)]
     pub fn knows_producer(&self, producer_id: i64, now_ms: i64) -> bool {
         let writer = self.lock_with_producer(producer_id, now_ms);
         writer.map_or(true, |writer| writer.producers.has(producer_id))
     }
 
     /// The epoch of the producer's open transaction, and the offsets from its first batch to its last.
-    #[doc(hidden)]
     pub fn open_transaction(&self, producer_id: i64) -> Option<(i16, RangeInclusive<i64>)> {
         let writer = aside::lock(&self.writer);
         let entry = writer.producers.last_entry(producer_id)?;
@@ -186,7 +183,6 @@ impl Log {
 
     /// Frees memory: evicts the producers without an open transaction that have written nothing since an earlier call
     /// at least `idle_ms` ago, and returns their number. The first call only starts that period.
-    #[doc(hidden)]
     pub fn forget_idle_producers(&self, now_ms: i64, idle_ms: i64) -> usize {
         let removed = self.writer.lock().producers.remove_idle(now_ms, idle_ms);
         // Without a snapshot, recovery would bring them all back. It is synced because it may replace one that is on
@@ -204,7 +200,6 @@ impl Log {
     }
 
     /// Frees memory that replication needs: evicts the older half of the producers without an open transaction.
-    #[doc(hidden)]
     pub fn forget_older_producers(&self) {
         self.writer.lock().producers.remove_older_half();
         self.write_evicted();

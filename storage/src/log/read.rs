@@ -70,8 +70,7 @@ impl Log {
     /// # Errors
     /// Those of [`Log::read`], and a storage error if the segment was deleted or replaced and the new list of segments
     /// is not published yet.
-    #[doc(hidden)]
-    pub fn read_now(
+    pub(crate) fn read_now(
         &self,
         fetch_offset: i64,
         max_bytes: usize,
@@ -225,7 +224,6 @@ impl Log {
 
     /// A job that loads the batches behind `read` from disk, if its reader would soon have to wait for them. The job
     /// waits for the disk; this call does not.
-    #[doc(hidden)]
     pub fn next_read_ahead(&self, read: &LogRead) -> Option<impl FnOnce() + Send + use<>> {
         let segments = self.segments.load();
         let (segment, range) = place_of(&segments, read)?;

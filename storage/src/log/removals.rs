@@ -91,7 +91,6 @@ fn new_version() -> u64 {
 impl Log {
     /// The tombstones and markers that this log lacks. If the version is the same before and after a read, and is not
     /// [`Removals::NO_VERSION`], the read has seen that version.
-    #[doc(hidden)]
     pub fn removals(&self) -> Removals {
         **self.removals.published.load()
     }
@@ -100,7 +99,6 @@ impl Log {
     ///
     /// # Errors
     /// When the file cannot be written.
-    #[doc(hidden)]
     pub fn set_removals(&self, below: i64, source: Option<CopySource>) -> Result<(), StorageError> {
         let _rewriting = self.rewriting.lock();
         self.check_open()?;
@@ -120,25 +118,21 @@ impl Log {
     }
 
     /// The offset from which compaction keeps tombstones and markers even if they have expired.
-    #[doc(hidden)]
     pub fn removal_limit(&self) -> i64 {
         self.removals.limit.load(Ordering::Relaxed)
     }
 
-    #[doc(hidden)]
     pub fn set_removal_limit(&self, offset: i64) {
         self.removals.limit.store(offset, Ordering::Relaxed);
     }
 
     /// The cleaner's checkpoint: the records below it have displaced all earlier ones of their keys.
-    #[doc(hidden)]
     pub fn clean_below(&self) -> i64 {
         let checkpoint = &self.location.load().log_dir.cleaner_offsets;
         checkpoint.get(&self.topic_partition).unwrap_or(0)
     }
 
     /// The lowest offset of a transaction whose marker is not in the log.
-    #[doc(hidden)]
     pub fn first_undecided_offset(&self) -> Option<i64> {
         aside::lock(&self.writer).producers.first_undecided_offset()
     }

@@ -46,7 +46,6 @@ impl fmt::Debug for OnShortened {
 impl Log {
     /// Registers `callback` to be called whenever the log start offset has moved or the log was truncated. It replaces
     /// any earlier callback, and may run under the log's locks.
-    #[doc(hidden)]
     pub fn on_shortened(&self, callback: impl Fn() + Send + 'static) {
         *self.on_shortened.0.lock() = Some(Box::new(callback));
     }
@@ -83,7 +82,6 @@ impl Log {
     ///
     /// # Errors
     /// [`StorageError::OffsetOutOfRange`] above the high watermark.
-    #[doc(hidden)]
     pub fn begin_incrementing_log_start_offset(&self, offset: i64) -> Result<i64, StorageError> {
         self.follow_log_start_offset(offset)?;
         let start = self.log_start_offset();
@@ -126,7 +124,6 @@ impl Log {
     ///
     /// # Errors
     /// When a segment's files cannot be renamed.
-    #[doc(hidden)]
     pub fn enforce_retention(&self, now_ms: i64) -> Result<bool, StorageError> {
         self.check_open()?;
         let config = self.config.load_full();

@@ -40,7 +40,6 @@ impl Log {
     ///
     /// # Errors
     /// When the log is closed or offline, or the files cannot be created.
-    #[doc(hidden)]
     pub fn roll_now(&self, now_ms: i64) -> Result<(), StorageError> {
         let mut writer = highwater_host::aside::lock(&self.writer);
         self.check_open()?;

@@ -42,7 +42,6 @@ impl Log {
     ///
     /// # Errors
     /// Those of [`Log::truncate_to`].
-    #[doc(hidden)]
     pub fn set_aside_from(&self, offset: i64, now_ms: i64) -> Result<(), StorageError> {
         self.cut(offset, Some(now_ms))
     }
@@ -51,7 +50,6 @@ impl Log {
     ///
     /// # Errors
     /// Those of [`Log::truncate_to`].
-    #[doc(hidden)]
     pub fn set_aside_all_and_start_at(&self, offset: i64, now_ms: i64) -> Result<(), StorageError> {
         self.begin_anew(offset, Some(now_ms))
     }

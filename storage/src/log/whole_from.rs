@@ -17,7 +17,6 @@ use crate::errors::StorageError;
 impl Log {
     /// No record is missing because of one from this offset on, neither here nor in a log that this one was copied
     /// from. Beyond the log end while this log is an unfinished copy.
-    #[doc(hidden)]
     pub fn whole_from(&self) -> i64 {
         self.whole_from.load(Ordering::SeqCst)
     }
@@ -26,7 +25,6 @@ impl Log {
     ///
     /// # Errors
     /// When the file cannot be written.
-    #[doc(hidden)]
     pub fn raise_whole_from(&self, offset: i64) -> Result<(), StorageError> {
         let _rewriting = self.rewriting.lock();
         self.check_open()?;
@@ -45,7 +43,6 @@ impl Log {
 
     /// Lowers [`Log::whole_from`] to the log end, for a replica that becomes the leader: what it has is the partition
     /// from now on. The file may keep the higher offset, which only makes followers keep an outdated log for longer.
-    #[doc(hidden)]
     pub fn count_as_whole(&self) {
         if self.whole_from() > self.log_end_offset() {
             let _rewriting = self.rewriting.lock();

@@ -150,7 +150,6 @@ impl LogManager {
     ///
     /// # Errors
     /// The reason why a pass has ended early.
-    #[doc(hidden)]
     pub fn compact_now(&self, log: &Log, now_ms: i64) -> Result<(), String> {
         let mut running = self.passes.running.lock();
         let pass = loop {
@@ -188,7 +187,6 @@ impl LogManager {
 
     /// Compacts on up to `log.cleaner.threads` threads, and returns when no log is due. While any thread is at work, it
     /// checks every `backoff` whether there is work for more.
-    #[doc(hidden)]
     pub fn run_cleaners(&self, backoff: Duration) {
         // Nothing is sent: the channel ends with the last thread.
         let (at_work, all_ended) = mpsc::channel::<()>();
@@ -255,7 +253,7 @@ impl LogManager {
     /// Compacts the log that has been due longest, or the dirtiest of several. Returns whether to call again at once:
     /// `false` if no log was due, or the pass ended for a reason that a later one may not meet. Takes time in
     /// proportion to the log, so run it on a thread of its own.
-    pub fn run_cleaner(&self, now_ms: i64) -> bool {
+    pub(crate) fn run_cleaner(&self, now_ms: i64) -> bool {
         let due = self.due_logs(now_ms);
         let begun = due.iter().find_map(|log| {
             let pass = self.begin_pass(&mut self.passes.running.lock(), log)?;

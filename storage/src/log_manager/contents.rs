@@ -17,10 +17,8 @@ const SNAPSHOT_SUFFIX: &str = ".checkpoint";
 /// and the segments none.
 pub const QUORUM_LOG: &str = "quorum-log";
 /// The file beside the metadata log that sets space aside for the way out of a full disk.
-#[doc(hidden)]
 pub const RESERVE_FILE: &str = "reserve";
 /// Space for the new leader epochs of 10,000 partitions, or the deletion of as many topics.
-#[doc(hidden)]
 pub const RESERVE_BYTES: usize = 1 << 20;
 /// The size of a [`QUORUM_LOG`] without any record.
 pub const QUORUM_LOG_HEADER_BYTES: u64 = 12;

@@ -10,7 +10,6 @@ use crate::log_dir::LogDir;
 impl LogManager {
     /// Whether a log directory is cordoned, and so gets no new logs (KIP-1066). `dir` may be its configured or its
     /// absolute path.
-    #[doc(hidden)]
     pub fn is_cordoned(&self, dir: &Path) -> bool {
         let cordoned = &self.settings.load().cordoned_log_dirs;
         cordoned.iter().any(|it| absolute(it) == absolute(dir))

@@ -75,7 +75,6 @@ impl LogManager {
     }
 
     /// As [`LogManager::set_aside`] of each, but writes every checkpoint only once. Returns the errors.
-    #[doc(hidden)]
     #[must_use]
     pub fn set_aside_all(&self, partitions: &[TopicPartition], now_ms: i64) -> Failures {
         self.take_away(partitions, now_ms, Removal::Stray)
@@ -160,7 +159,6 @@ impl LogManager {
     }
 
     /// Whether a directory of this name has yet to be deleted or set aside, because that has failed so far.
-    #[doc(hidden)]
     pub fn is_removal_pending(&self, topic_partition: &TopicPartition) -> bool {
         self.pending_removals.lock().contains_key(topic_partition)
     }

@@ -52,7 +52,6 @@ use std::sync::{Arc, OnceLock};
 use arc_swap::ArcSwap;
 use cleaner::Passes;
 pub use contents::{QUORUM_LOG, QUORUM_LOG_HEADER_BYTES};
-#[doc(hidden)]
 pub use contents::{RESERVE_BYTES, RESERVE_FILE};
 use deletion::PendingRemoval;
 use folders::{MoveFolder, is_present};
@@ -202,7 +201,6 @@ impl LogManager {
     }
 
     /// Has the producers of the logs that are opened from now on count against `account`. Only the first call counts.
-    #[doc(hidden)]
     pub fn limit_producers(&self, account: Account) -> &Arc<ProducerMemory> {
         self.producer_memory.get_or_init(|| {
             Arc::new(ProducerMemory {
@@ -248,7 +246,6 @@ impl LogManager {
     /// Does one round of the disk watchdog. A directory hangs while one of its disk operations has lasted for more than
     /// `max_looks` rounds. Returns the directories that have begun (`true`) or ceased (`false`) to hang. Does not touch
     /// the disk.
-    #[doc(hidden)]
     pub fn look_at_calls(&self, max_looks: u64) -> Vec<(&Path, bool)> {
         let dirs = self.data_dirs().iter();
         dirs.filter_map(|dir| Some((dir.path(), dir.calls.look(max_looks)?)))
@@ -257,7 +254,6 @@ impl LogManager {
 
     /// Whether the disk watchdog's last round has found one of `log.dirs` with a disk operation that has lasted too
     /// long.
-    #[doc(hidden)]
     pub fn hangs(&self) -> bool {
         self.data_dirs().iter().any(|dir| dir.calls.hangs())
     }
@@ -456,7 +452,6 @@ impl LogManager {
     }
 
     /// The partitions whose logs have been used since about the last sweep.
-    #[doc(hidden)]
     pub fn partitions_in_use(&self) -> Vec<TopicPartition> {
         self.in_use.names()
     }

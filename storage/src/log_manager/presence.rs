@@ -114,7 +114,6 @@ impl LogManager {
     ///
     /// # Errors
     /// When the files of the metadata log are gone, or sweeps have found all of `log.dirs` gone.
-    #[doc(hidden)]
     pub fn check_needed_dirs(&self) -> Result<(), StorageError> {
         if let Some(log) = self.find(&TopicPartition::new(CLUSTER_METADATA_TOPIC, 0)) {
             log.fail_if_gone();

@@ -9,7 +9,6 @@ use super::LogManager;
 impl LogManager {
     /// Measures the free space of each directory. In one that is full, it removes the files that wait for that, and
     /// tries whether writes succeed again. To be called about once a second.
-    #[doc(hidden)]
     pub fn look_at_space(&self) {
         let logs = self.logs.read().len();
         for log_dir in &self.dirs {
@@ -18,7 +17,6 @@ impl LogManager {
     }
 
     /// Each of `log.dirs` with the total and the usable bytes that were last measured. Does not touch the disk.
-    #[doc(hidden)]
     pub fn spaces(&self) -> impl Iterator<Item = (&Path, u64, u64)> {
         self.data_dirs().iter().filter_map(|log_dir| {
             let (total_bytes, usable_bytes) = log_dir.measured_space()?;
@@ -27,7 +25,6 @@ impl LogManager {
     }
 
     /// Each of `log.dirs` with its room. Does not touch the disk.
-    #[doc(hidden)]
     pub fn rooms(&self) -> impl Iterator<Item = (&Path, Room)> {
         let dirs = self.data_dirs().iter();
         dirs.map(|log_dir| (log_dir.path(), log_dir.room()))

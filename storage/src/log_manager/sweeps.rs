@@ -40,7 +40,6 @@ impl LogManager {
     }
 
     /// How many directories there are, with that of the metadata log.
-    #[doc(hidden)]
     pub fn dir_count(&self) -> usize {
         self.dirs.len()
     }

@@ -5,7 +5,7 @@ use bytes::{Buf as _, BufMut as _};
 use crate::record_batch::{BatchHeader, NO_SEQUENCE, decrement_sequence};
 
 /// How many batches of a producer are remembered: as many as a client may have in flight.
-pub const RETAINED_BATCHES: usize = 5;
+pub(crate) const RETAINED_BATCHES: usize = 5;
 
 /// The size of an [encoded](ProducerStateEntry::encode_to) entry.
 pub(super) const ENCODED_ENTRY_BYTES: usize = 17 + 24 * RETAINED_BATCHES;
@@ -162,13 +162,13 @@ impl ProducerStateEntry {
     }
 
     /// Offset of the last data record of this epoch, if there is one.
-    pub fn last_data_offset(&self) -> Option<i64> {
+    pub(crate) fn last_data_offset(&self) -> Option<i64> {
         self.last_batch().map(|batch| batch.last_offset)
     }
 
     /// Whether the producer's last five batches are known, or all there are of its epoch, so that a retry can be
     /// recognised without searching the log. A snapshot restores only the last one.
-    pub fn is_history_complete(&self) -> bool {
+    pub(crate) fn is_history_complete(&self) -> bool {
         self.history_complete || self.batches.len() == RETAINED_BATCHES
     }
 

@@ -78,7 +78,7 @@ impl HistoryScan {
     }
 
     /// Ends the current segment. The next headers must come from an older one.
-    pub fn end_segment(&mut self) {
+    pub(crate) fn end_segment(&mut self) {
         while self.found.len() < self.wanted {
             let Some(batch) = self.in_segment.pop_back() else {
                 break;

@@ -269,7 +269,7 @@ impl ProducerStateManager {
 
     /// Adds the older batches that `scan` has found in the log to its producer's state, so that retries of them are
     /// recognised as duplicates.
-    pub fn complete_history(&mut self, scan: HistoryScan) {
+    pub(crate) fn complete_history(&mut self, scan: HistoryScan) {
         let id = scan.producer_id();
         if let Some(entry) = (self.producers.get_mut(&id)).or(self.evicted.waiting.get_mut(&id)) {
             entry.complete_history(&scan.into_batches());
@@ -390,7 +390,7 @@ impl ProducerStateManager {
     }
 
     /// Forgets ended transactions whose markers are below the new high watermark.
-    pub fn on_high_watermark_updated(&mut self, high_watermark: i64) {
+    pub(crate) fn on_high_watermark_updated(&mut self, high_watermark: i64) {
         if !self.unreplicated_txns.is_empty() {
             self.unreplicated_txns
                 .retain(|_, last_offset| *last_offset >= high_watermark);
@@ -399,23 +399,23 @@ impl ProducerStateManager {
 
     /// Takes note that the records before `log_start_offset` are gone. Producers stay known, so
     /// sequences go on.
-    pub fn on_log_start_offset_incremented(&mut self, log_start_offset: i64) {
+    pub(crate) fn on_log_start_offset_incremented(&mut self, log_start_offset: i64) {
         self.on_high_watermark_updated(log_start_offset);
         self.update_map_end_offset(log_start_offset);
     }
 
     /// Offset up to which batches have been applied.
-    pub fn map_end_offset(&self) -> i64 {
+    pub(crate) fn map_end_offset(&self) -> i64 {
         self.map_end_offset
     }
 
     /// Raises the offset up to which batches count as applied to `offset`, as for batches that have no producer id.
-    pub fn update_map_end_offset(&mut self, offset: i64) {
+    pub(crate) fn update_map_end_offset(&mut self, offset: i64) {
         self.map_end_offset = self.map_end_offset.max(offset);
     }
 
     /// What is known of one producer.
-    pub fn last_entry(&self, producer_id: i64) -> Option<&ProducerStateEntry> {
+    pub(crate) fn last_entry(&self, producer_id: i64) -> Option<&ProducerStateEntry> {
         (self.producers.get(&producer_id)).or_else(|| self.evicted.waiting.get(&producer_id))
     }
 

@@ -34,11 +34,10 @@ mod snapshot;
 pub mod snapshot_file;
 mod verification;
 
-pub use entry::{BatchMetadata, ProducerStateEntry, RETAINED_BATCHES};
+pub use entry::{BatchMetadata, ProducerStateEntry};
 pub use history::HistoryScan;
 pub(crate) use manager::read_marker;
 pub use manager::{CompletedTxn, ProducerStateManager, SequenceCheck};
-#[doc(hidden)]
 pub use memory::ProducerMemory;
 pub use snapshot::{ProducerSnapshot, SnapshotEntry, SnapshotError};
 pub use verification::{TxnCheck, VerificationGuard};

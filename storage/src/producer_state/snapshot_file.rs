@@ -10,7 +10,7 @@ use crate::segment::{base_offset_of, file_name};
 
 const SUFFIX: &str = ".snapshot";
 
-pub fn snapshot_file_name(offset: i64) -> String {
+pub(crate) fn snapshot_file_name(offset: i64) -> String {
     file_name(offset, SUFFIX)
 }
 
@@ -23,7 +23,7 @@ pub fn snapshot_offset(file_name: &str) -> Option<i64> {
 ///
 /// # Errors
 /// [`StorageError::Io`] if the directory cannot be read.
-pub fn list_snapshots(dir: &Path) -> Result<Vec<(i64, PathBuf)>, StorageError> {
+pub(crate) fn list_snapshots(dir: &Path) -> Result<Vec<(i64, PathBuf)>, StorageError> {
     let failed = |error| StorageError::io("list", dir, error);
     let mut snapshots = Vec::new();
     for file in fs::read_dir(dir).map_err(failed)? {

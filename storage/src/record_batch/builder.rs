@@ -94,7 +94,7 @@ impl RecordBatchBuilder {
     }
 
     /// Marks the batch LogAppendTime, with this time in ms for all records.
-    pub fn log_append_time(mut self, time_ms: i64) -> Self {
+    pub(crate) fn log_append_time(mut self, time_ms: i64) -> Self {
         self.timestamp_type = TimestampType::LogAppendTime;
         self.log_append_time = time_ms;
         self

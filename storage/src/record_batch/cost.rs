@@ -12,7 +12,6 @@ const MIN_BYTES: usize = 8 << 10;
 
 /// An upper bound on the work of inflating and recompressing `records` for a topic with `config`. The unit is a byte
 /// that a fast codec puts out. Reads the sizes of the payload's blocks, and inflates nothing.
-#[doc(hidden)]
 pub fn inflating_cost(records: &[u8], config: &LogConfig) -> usize {
     // What does not parse is refused before any work.
     let Ok(header) = BatchHeader::parse(records) else {
@@ -39,7 +38,6 @@ pub fn inflating_cost(records: &[u8], config: &LogConfig) -> usize {
 }
 
 /// How much decompression the calling thread can afford for a validation.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum Effort<'a> {
     /// For a network thread: at most this [`inflating_cost`], and no waiting for memory. Each validation subtracts its

@@ -10,13 +10,13 @@ pub(crate) const LOG_OVERHEAD_BYTES: usize = 12;
 pub(crate) const MAGIC_V2: i8 = 2;
 
 /// `producer_id` of a batch from a producer that is not idempotent.
-pub const NO_PRODUCER_ID: i64 = -1;
+pub(crate) const NO_PRODUCER_ID: i64 = -1;
 /// `producer_epoch` of a batch from a producer that is not idempotent.
-pub const NO_PRODUCER_EPOCH: i16 = -1;
+pub(crate) const NO_PRODUCER_EPOCH: i16 = -1;
 /// `base_sequence` of a batch without a sequence.
 pub const NO_SEQUENCE: i32 = -1;
 /// `partition_leader_epoch` of a batch that no leader has appended yet.
-pub const NO_PARTITION_LEADER_EPOCH: i32 = -1;
+pub(crate) const NO_PARTITION_LEADER_EPOCH: i32 = -1;
 /// A record without a timestamp, in ms.
 pub const NO_TIMESTAMP: i64 = -1;
 
@@ -284,7 +284,7 @@ pub(crate) fn compute_crc(batch: &[u8]) -> u32 {
 /// Base offset and leader epoch lie outside the checksum. `log_append_time` (ms), if given, becomes
 /// the batch's largest timestamp and sets the timestamp type; the checksum is then carried over from
 /// the old one by arithmetic, without reading the records again, so a wrong checksum stays wrong.
-pub fn patch_header(
+pub(crate) fn patch_header(
     header: &mut [u8; BATCH_HEADER_BYTES],
     base_offset: i64,
     leader_epoch: i32,

@@ -2,7 +2,7 @@
 //!
 //! A batch is a header of 61 bytes ([`BatchHeader`]) and its records, which may be compressed as a
 //! whole. The broker stores a batch as it came: only base offset, leader epoch and, where the topic
-//! says so, the timestamp are set ([`patch_header`]), and never in the received bytes.
+//! says so, the timestamp are set (`patch_header`), and never in the received bytes.
 //!
 //! | to … | use |
 //! |---|---|
@@ -29,7 +29,6 @@ mod stream;
 mod validation;
 mod varint;
 
-#[doc(hidden)]
 pub use aborted::{AbortedTransactions, BatchFate};
 pub use batches::Batches;
 pub use builder::RecordBatchBuilder;
@@ -40,17 +39,18 @@ pub use codec::{
 pub use control::{ControlRecord, EndTransactionMarker};
 pub use cost::{Effort, inflating_cost};
 pub use error::BatchError;
+pub(crate) use header::NO_PRODUCER_EPOCH;
 pub use header::{
-    BATCH_HEADER_BYTES, BatchHeader, NO_PARTITION_LEADER_EPOCH, NO_PRODUCER_EPOCH, NO_PRODUCER_ID,
-    NO_SEQUENCE, NO_TIMESTAMP, TimestampType, increment_sequence, patch_header, verify_crc,
+    BATCH_HEADER_BYTES, BatchHeader, NO_SEQUENCE, NO_TIMESTAMP, TimestampType, increment_sequence,
+    verify_crc,
 };
-#[doc(hidden)]
 pub use reader::{Field, FieldKind, Keep, KeptRecord, OnPiece, RecordReader};
 pub use record::{Record, RecordHeader, RecordIter, decode_records};
 
 pub use varint::varint_size_in_bytes;
 
-pub use validation::{ValidatedBatch, ValidationRules, validate_produced};
+pub use validation::ValidatedBatch;
+pub(crate) use validation::{ValidationRules, validate_produced};
 
 pub(crate) use codec::Turn;
 pub(crate) use cost::{decoder_bytes, turn_to_validate};

@@ -17,7 +17,6 @@ pub use ids::{
 };
 
 /// How much space a log directory has for producers, the least first.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Room {
     /// The floor of free space is reached, or a write has found the disk full.

@@ -7,7 +7,6 @@
 mod writer;
 
 pub use self::writer::write_unsigned_varint;
-#[doc(hidden)]
 pub use self::writer::{write_bytes, write_length, write_null, write_tagged_fields};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -56,7 +55,6 @@ impl Prefix {
     }
 
     /// The length -1, which stands for null.
-    #[doc(hidden)]
     #[inline]
     pub fn null(self) -> &'static [u8] {
         match self {
@@ -67,7 +65,6 @@ impl Prefix {
     }
 
     /// Whether this prefix can hold `length`. Kafka reads a compact length into an INT32.
-    #[doc(hidden)]
     #[inline]
     pub fn holds(self, length: usize) -> bool {
         match self {
@@ -118,7 +115,6 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads `count` bytes, and returns a reader of them that is as strict as this one.
-    #[doc(hidden)]
     #[inline]
     pub fn split(&mut self, count: usize) -> Result<Self, ReadError> {
         let remaining = self.take(count)?;

@@ -9,7 +9,7 @@ use crate::records::AccessControlEntryRecord;
 /// The name of a literal pattern for all resources, and the host for all hosts.
 pub const WILDCARD: &str = "*";
 /// The principal that stands for everybody.
-pub const WILDCARD_PRINCIPAL: &str = "User:*";
+pub(crate) const WILDCARD_PRINCIPAL: &str = "User:*";
 /// The name of the one resource of [`ResourceType::Cluster`].
 pub const CLUSTER_NAME: &str = "kafka-cluster";
 
@@ -118,7 +118,6 @@ coded! {
 
 impl ResourceType {
     /// The operations on such a resource, without `All`. "Authorized operations" reports on these (KIP-430).
-    #[doc(hidden)]
     pub fn operations(self) -> &'static [Operation] {
         use Operation::*;
         match self {
@@ -189,7 +188,7 @@ pub struct Acl {
 }
 
 impl Acl {
-    pub fn from_record(record: &AccessControlEntryRecord) -> Self {
+    pub(crate) fn from_record(record: &AccessControlEntryRecord) -> Self {
         Self {
             resource_type: ResourceType::from_code(record.resource_type),
             resource_name: record.resource_name.clone(),

@@ -56,7 +56,6 @@ impl Hosts {
 /// Warnings about the hosts that match no client, with what to write instead.
 ///
 /// Such a host is not corrected, because a stored ACL would then begin to allow or deny what it never has.
-#[doc(hidden)]
 pub fn host_warnings<'a>(hosts: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let unmatched = hosts
         .into_iter()

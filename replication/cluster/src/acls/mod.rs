@@ -16,15 +16,12 @@ use std::sync::Arc;
 use rpds::RedBlackTreeMapSync;
 use uuid::Uuid;
 
-pub use acl::{
-    Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
-    WILDCARD_PRINCIPAL,
-};
+pub(crate) use acl::WILDCARD_PRINCIPAL;
+pub use acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 pub use changes::{Deleted, create_acls, delete_acls};
 pub use filter::AclFilter;
 use hosts::Hosts;
 pub use hosts::host_text;
-#[doc(hidden)]
 pub use hosts::host_warnings;
 use index::{Entries, Entry, Node, principal_key};
 
@@ -198,7 +195,6 @@ impl Acls {
     }
 
     /// Whether these are a clone of `earlier` that nothing has changed. It compares no ACL.
-    #[doc(hidden)]
     pub fn is_unchanged_since(&self, earlier: &Self) -> bool {
         Arc::ptr_eq(&self.by_name, &earlier.by_name)
     }

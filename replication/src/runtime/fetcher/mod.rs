@@ -48,7 +48,7 @@ use tokio::task::JoinSet;
 use self::followed::{FollowedPartitions, key_of};
 use self::session::Key;
 use self::task::Fetcher;
-pub use self::task::StorageErrorHandler;
+pub(crate) use self::task::StorageErrorHandler;
 use super::condition::Obstacle;
 use super::context::ReplicaContext;
 use super::leader_endpoint::LeaderEndpointFactory;
@@ -57,7 +57,7 @@ use super::partition::Partition;
 /// The pause before a fetcher that has panicked starts again.
 const BACKOFF_AFTER_PANIC: Duration = Duration::from_secs(1);
 
-pub struct ReplicaFetcherManager {
+pub(crate) struct ReplicaFetcherManager {
     context: Arc<ReplicaContext>,
     endpoints: Arc<dyn LeaderEndpointFactory>,
     on_storage_error: StorageErrorHandler,
@@ -91,7 +91,7 @@ pub struct FetcherSummary {
 impl ReplicaFetcherManager {
     /// A manager without fetchers. Those that it starts will run on `runtime`.
     #[must_use]
-    pub fn new(
+    pub(crate) fn new(
         context: Arc<ReplicaContext>,
         endpoints: Arc<dyn LeaderEndpointFactory>,
         on_storage_error: StorageErrorHandler,
@@ -109,7 +109,12 @@ impl ReplicaFetcherManager {
     /// Starts to fetch `partition` from `leader`, on the least busy of that leader's fetchers. The
     /// partition leaves the fetcher that had it, and its fetch position is taken from its log
     /// again.
-    pub fn follow(&self, partition: Arc<Partition>, leader: BrokerId, leader_epoch: LeaderEpoch) {
+    pub(crate) fn follow(
+        &self,
+        partition: Arc<Partition>,
+        leader: BrokerId,
+        leader_epoch: LeaderEpoch,
+    ) {
         let key = key_of(&partition);
         let mut fetchers = self.fetchers.lock();
         fetchers.remove(&key);
@@ -130,12 +135,12 @@ impl ReplicaFetcherManager {
         fetchers.placed.insert(key, id);
     }
 
-    pub fn unfollow(&self, topic_id: TopicId, partition: i32) {
+    pub(crate) fn unfollow(&self, topic_id: TopicId, partition: i32) {
         self.fetchers.lock().remove(&(topic_id, partition));
     }
 
     /// Ends all fetchers and waits until they have.
-    pub async fn stop(&self) {
+    pub(crate) async fn stop(&self) {
         let mut tasks = {
             let mut fetchers = self.fetchers.lock();
             fetchers.has_stopped = true;
@@ -147,7 +152,7 @@ impl ReplicaFetcherManager {
     }
 
     /// Counts the fetchers and their partitions, and finds the largest lag.
-    pub fn summary(&self) -> FetcherSummary {
+    pub(crate) fn summary(&self) -> FetcherSummary {
         let fetchers = self.fetchers.lock();
         let mut summary = FetcherSummary {
             partitions: fetchers.placed.len(),

@@ -26,7 +26,7 @@ use crate::runtime::partition::{FollowError, Partition};
 use crate::state::follower::FollowerState;
 
 /// Called when a follower's log cannot be written any more. May block.
-pub type StorageErrorHandler = Arc<dyn Fn(Arc<Partition>, StorageError) + Send + Sync>;
+pub(crate) type StorageErrorHandler = Arc<dyn Fn(Arc<Partition>, StorageError) + Send + Sync>;
 
 /// The first pause after a fetch without an answer; it doubles up to `replica.fetch.backoff.ms`.
 const FIRST_BACKOFF: Duration = Duration::from_millis(50);

@@ -151,14 +151,12 @@ impl Partition {
     /// Whether the role lock is held for more than a moment, as during a slow segment roll. An
     /// append would then block its network thread, so the caller awaits
     /// [`until_free`](Self::until_free) first.
-    #[doc(hidden)]
     pub fn is_held_up(&self) -> bool {
         aside::is_held_up(&self.role)
     }
 
     /// Waits, without blocking the calling thread, until the role lock has been released. All
     /// waiters of a partition share one blocking thread.
-    #[doc(hidden)]
     pub async fn until_free(self: &Arc<Self>) {
         let _only_waiter = self.role_waiters.lock().await;
         if self.role.is_locked() {

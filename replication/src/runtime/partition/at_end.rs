@@ -37,7 +37,6 @@ impl Default for LeadingEpoch {
 }
 
 /// The offsets that a fetch response reports for a partition.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReportedOffsets {
     pub log_start_offset: i64,
@@ -49,7 +48,6 @@ impl Partition {
     /// The current offsets, if this replica leads, `fetch_offset` is its high watermark, and the
     /// consumer's epochs are in order. A [read](Self::read) would then return nothing else, unless
     /// it chose another replica by the consumer's rack. After `None`, the caller has to read.
-    #[doc(hidden)]
     pub fn offsets_if_at_end(
         &self,
         fetch_offset: i64,

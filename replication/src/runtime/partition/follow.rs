@@ -28,7 +28,7 @@ use crate::state::truncation::FollowerLog;
 
 /// Why a follower could not do what its leader's answer asks for.
 #[derive(Debug, Error)]
-pub enum FollowError {
+pub(crate) enum FollowError {
     /// The replica no longer follows in that leader epoch, or its log does not end at the offset
     /// that was fetched.
     #[error("the fetch response no longer applies to this replica")]
@@ -55,7 +55,7 @@ impl From<AppendError> for FollowError {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FollowerAppend {
+pub(crate) struct FollowerAppend {
     pub log_end_offset: i64,
     /// The epoch of the last batch; `None` when there was none.
     pub last_epoch: Option<LeaderEpoch>,
@@ -69,7 +69,10 @@ impl Partition {
     ///
     /// # Errors
     /// [`FollowError::Stale`] in another leader epoch; a failure of the disk.
-    pub fn start_following(&self, leader_epoch: LeaderEpoch) -> Result<FollowerState, FollowError> {
+    pub(crate) fn start_following(
+        &self,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<FollowerState, FollowError> {
         let _role = self.follow_in(leader_epoch)?;
         let (state, truncate_to) =
             FollowerState::on_become_follower(leader_epoch, &self.followed_log());
@@ -292,7 +295,7 @@ impl Partition {
     ///
     /// # Errors
     /// [`FollowError::Stale`] in another leader epoch; a failure of the disk.
-    pub fn truncate_as_follower(
+    pub(crate) fn truncate_as_follower(
         &self,
         leader_epoch: LeaderEpoch,
         offset: i64,
@@ -321,7 +324,7 @@ impl Partition {
     ///
     /// # Errors
     /// [`FollowError::Stale`] in another leader epoch; a failure of the disk.
-    pub fn restart_as_follower(
+    pub(crate) fn restart_as_follower(
         &self,
         leader_epoch: LeaderEpoch,
         offset: i64,

@@ -20,7 +20,6 @@ impl Partition {
     ///
     /// # Errors
     /// Those of [`read`](Self::read).
-    #[doc(hidden)]
     pub fn read_or_send_to_leader(
         &self,
         request: PartitionReadRequest,
@@ -56,7 +55,6 @@ impl Partition {
 
     /// The lowest high watermark that would let `follower`, whose log ends at `fetch_offset`, serve
     /// more records; `None` if it knows that all of its records are committed.
-    #[doc(hidden)]
     pub fn high_watermark_awaited_by(&self, follower: BrokerId, fetch_offset: i64) -> Option<i64> {
         let evidence = self.evidence.lock();
         let sent = evidence.sent_high_watermarks.get(&follower).copied();
@@ -64,7 +62,6 @@ impl Partition {
     }
 
     /// Notes the high watermark of a fetch response to `follower`.
-    #[doc(hidden)]
     pub fn on_high_watermark_sent(&self, follower: BrokerId, high_watermark: i64) {
         let mut evidence = self.evidence.lock();
         evidence

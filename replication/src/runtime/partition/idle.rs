@@ -18,7 +18,6 @@ use crate::state::leader::LeaderState;
 
 /// Watches a partition that a fetch session skips, see [`Partition::watch_idle`]. Dropping it ends
 /// the watch.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct IdleWatch {
     registration: Registration,
@@ -49,7 +48,6 @@ impl Partition {
     /// A follower's fetch is not idle while it could take the follower into the ISR, or bring it a
     /// higher high watermark. A consumer's is not on a broker that has no session with the
     /// controller: time alone may show that it is cut off.
-    #[doc(hidden)]
     pub fn is_idle_for(
         &self,
         fetch_offset: i64,
@@ -72,7 +70,6 @@ impl Partition {
     ///
     /// `on_change` returns the session's parked fetch, if there is one. Followers are woken in
     /// turn, so that fetch must drop the watch when it wakes or ends.
-    #[doc(hidden)]
     #[must_use = "the watch ends when this is dropped"]
     pub fn watch_idle(
         &self,

@@ -14,7 +14,6 @@ pub(super) struct FetchTimes {
 }
 
 /// The times of a session's latest fetch.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 pub struct FetchClock(Arc<Mutex<FetchTimes>>);
 

@@ -210,7 +210,6 @@ impl Partition {
     /// Stops the high watermark from waiting for a follower that was taken out of the ISR while it
     /// was caught up. Returns false if this replica does not lead, or still counts the follower as
     /// a member.
-    #[doc(hidden)]
     pub fn forget_follower(self: &Arc<Self>, follower: BrokerId) -> bool {
         let mut is_forgotten = false;
         self.lead(|leader, _| {
@@ -223,7 +222,7 @@ impl Partition {
 
     /// Recomputes the high and the low watermark after brokers' registrations have changed: neither
     /// waits for a fenced broker outside the ISR.
-    pub fn on_brokers_changed(self: &Arc<Self>) {
+    pub(crate) fn on_brokers_changed(self: &Arc<Self>) {
         if self.leads_followers() {
             self.move_high_watermark();
             self.low_watermark_watch.wake_all();

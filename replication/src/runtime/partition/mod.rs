@@ -38,13 +38,13 @@ mod standing;
 pub(super) mod view;
 
 pub use append::{AppendOptions, Appended};
-#[doc(hidden)]
 pub use at_end::ReportedOffsets;
-pub use follow::{FollowError, FollowerAppend};
+pub(crate) use follow::{FollowError, FollowerAppend};
 pub use idle::IdleWatch;
 pub use idle_follower::FetchClock;
 pub use lead::FollowerRead;
-pub use role::{FetcherChange, Partition};
+pub(crate) use role::FetcherChange;
+pub use role::Partition;
 pub use view::{PartitionView, RoleView};
 
 pub use crate::state::leadership::Leadership;

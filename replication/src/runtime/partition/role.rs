@@ -83,7 +83,7 @@ pub(super) struct DeferredEffects {
 
 /// What a change of the metadata means for the fetcher of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FetcherChange {
+pub(crate) enum FetcherChange {
     /// The fetcher goes on as it is, or this broker leads.
     None,
     /// The fetcher has to start over, in this leader epoch and from this leader.
@@ -187,7 +187,6 @@ impl Partition {
         self.topic_id
     }
 
-    #[doc(hidden)]
     #[inline]
     pub fn traffic(&self) -> &TopicTraffic {
         &self.traffic
@@ -219,7 +218,7 @@ impl Partition {
 
     /// The list of DeleteRecords requests that wait for the low watermark, the smallest log start
     /// offset of the live replicas, to advance.
-    pub fn low_watermark_watch(&self) -> &Arc<OffsetWatch> {
+    pub(crate) fn low_watermark_watch(&self) -> &Arc<OffsetWatch> {
         &self.low_watermark_watch
     }
 
@@ -236,7 +235,10 @@ impl Partition {
     ///
     /// # Errors
     /// When the start of a new leader epoch cannot be written; the partition has no role then.
-    pub fn become_as(self: &Arc<Self>, next: Leadership) -> Result<FetcherChange, PartitionError> {
+    pub(crate) fn become_as(
+        self: &Arc<Self>,
+        next: Leadership,
+    ) -> Result<FetcherChange, PartitionError> {
         let (change, deferred) = {
             let mut role = aside::lock(&self.role);
             if next.leader == Some(self.context.local_broker())
@@ -382,7 +384,7 @@ impl Partition {
 
     /// Applies new topic settings to the log and the leader's state. A lower `min.insync.replicas`
     /// may advance the high watermark at once. Parked requests check again.
-    pub fn set_topic_settings(self: &Arc<Self>, settings: LogConfig) {
+    pub(crate) fn set_topic_settings(self: &Arc<Self>, settings: LogConfig) {
         let deferred = {
             let mut role = aside::lock(&self.role);
             let leader_config = leader_config(&settings);

@@ -33,7 +33,6 @@ impl Partition {
 
     /// Whether this leader's followers are behind, on a disk that might not hold all that they have yet to copy. A
     /// producer should then await [`until_copied`](Self::until_copied).
-    #[doc(hidden)]
     pub fn is_too_far_ahead(&self) -> bool {
         let disks = &self.context.follower_disks;
         let backlog_bytes = disks.backlog_bytes.load(Relaxed);
@@ -45,7 +44,6 @@ impl Partition {
 
     /// Waits until the followers have the present records, or the role or the ISR changes, but at most a second. Returns
     /// at once unless this leader [is too far ahead](Self::is_too_far_ahead).
-    #[doc(hidden)]
     pub async fn until_copied(self: &Arc<Self>) {
         if !self.is_too_far_ahead() {
             return;

@@ -75,7 +75,6 @@ impl Partition {
     ///
     /// # Errors
     /// [`PartitionError::NotLeader`] if this leader hears neither a controller nor the followers that it needs.
-    #[doc(hidden)]
     pub fn check_not_cut_off(&self) -> Result<(), PartitionError> {
         let view = self.view.load();
         match self.standing(&view) {

@@ -59,14 +59,12 @@ pub(super) fn is_over(deadline: Option<Instant>) -> bool {
 impl ReplicaManager {
     /// Waits until a metadata change may have left logs to be opened or deleted later, by
     /// [`work_on_backlog`](Self::work_on_backlog). Only one task may wait.
-    #[doc(hidden)]
     pub async fn backlog_due(&self) {
         self.backlog_due.notified().await;
     }
 
     /// Deletes and opens logs that [`apply`](Self::apply) has left for later, for one
     /// short turn. Returns whether another turn is needed. Blocks.
-    #[doc(hidden)]
     pub fn work_on_backlog(&self, now_ms: i64) -> bool {
         let changes = self.changes.lock();
         self.delete_backlog(now_ms, Some(clock::now() + TURN));
@@ -86,14 +84,12 @@ impl ReplicaManager {
 
     /// Deletes all logs whose deletion a metadata change has left for later. For a broker that
     /// stops: its next start would only set them aside, and not free their space. Blocks.
-    #[doc(hidden)]
     pub fn finish_deletions(&self, now_ms: i64) {
         let _changes = self.changes.lock();
         self.delete_backlog(now_ms, None);
     }
 
     /// Waits until no log of `topic` is left in the backlog to be opened or deleted.
-    #[doc(hidden)]
     pub async fn until_settled(&self, topic: &str) {
         let mut backlog = self.backlog.subscribe();
         // The sender lives as long as `self`.

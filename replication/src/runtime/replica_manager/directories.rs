@@ -42,7 +42,6 @@ impl ReplicaManager {
     }
 
     /// The ids of the log directories that are cordoned (KIP-1066).
-    #[doc(hidden)]
     pub fn cordoned_directory_ids(&self) -> Vec<Uuid> {
         let ids = self.directory_ids.get().into_iter().flatten();
         let cordoned = ids.filter(|(path, _)| self.logs.is_cordoned(path));
@@ -254,13 +253,11 @@ impl ReplicaManager {
     }
 
     /// The log directories that are short of space. Does not touch the disk.
-    #[doc(hidden)]
     pub fn shortages(&self) -> Shortages {
         self.shortages_with(|_, _| true)
     }
 
     /// The same for heartbeats, where a full directory counts as low until its followers have caught up.
-    #[doc(hidden)]
     pub fn shortages_for_controller(&self) -> Shortages {
         self.shortages_with(|_, id| self.last_shortages.lock().is_full(id))
     }
@@ -280,7 +277,6 @@ impl ReplicaManager {
     /// counts as hung while a file operation in it has lasted more than `max_looks` ticks.
     /// `wants_fence` then has the broker ask to be fenced, so that other in-sync replicas take
     /// over. Logs when a hang begins and ends. Does not touch the disk.
-    #[doc(hidden)]
     pub fn look_at_disks(&self, max_looks: u64) {
         for (log_dir, hangs) in self.logs.look_at_calls(max_looks) {
             let log_dir = log_dir.display();
@@ -299,7 +295,6 @@ impl ReplicaManager {
     /// Whether this broker should ask to be fenced: a log directory hangs, and other brokers can
     /// take over. The whole broker has to step back, because its network threads, its fetchers and
     /// the thread that applies metadata serve every directory, and get stuck one after another.
-    #[doc(hidden)]
     pub fn wants_fence(&self) -> bool {
         let own = self.local_broker();
         let has_other_in_sync = |it: &Arc<Partition>| it.view().isr.iter().any(|id| *id != own);

@@ -27,7 +27,6 @@ pub(super) struct HostedTopic {
 
 /// The replicas of this broker at one moment, for a request that names many. Its look-ups borrow
 /// the partitions, and find a topic once for all of them.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct HostedReplicas(pub(super) Arc<Hosted>);
 
@@ -42,7 +41,6 @@ impl HostedReplicas {
 }
 
 /// This broker's replicas of one topic; none if the topic is unknown.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, Default)]
 pub struct TopicReplicas<'a>(&'a [Replica]);
 

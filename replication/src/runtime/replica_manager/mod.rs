@@ -40,7 +40,6 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use highwater_host::clock;
 use highwater_storage::{BrokerId, LogConfig, LogManager, TopicId};
-#[doc(hidden)]
 pub use hosted::{HostedReplicas, TopicReplicas};
 use parking_lot::{Mutex, MutexGuard};
 pub use peers::Peers;
@@ -313,13 +312,11 @@ impl ReplicaManager {
             .replica(partition)
     }
 
-    #[doc(hidden)]
     pub fn hosted_replicas(&self) -> HostedReplicas {
         HostedReplicas(self.hosted.load_full())
     }
 
     /// The state of this broker's replica of `partition`, also if it is offline. `None` if it has none.
-    #[doc(hidden)]
     pub fn condition(&self, id: TopicId, partition: i32) -> Option<Condition> {
         let hosted = self.hosted.load();
         let topic = hosted.by_id.get(&id)?;

@@ -91,7 +91,7 @@ impl ReplicaManager {
 
     /// Runs the lag check on every partition that this broker leads, which proposes to remove
     /// lagging followers from the ISR.
-    pub fn run_lag_check(&self) {
+    pub(crate) fn run_lag_check(&self) {
         for partition in self.partitions() {
             partition.on_lag_check();
         }
@@ -99,7 +99,6 @@ impl ReplicaManager {
 
     /// Wakes the producers that wait at leaders which are [cut off](Partition::check_not_cut_off), since only time makes
     /// them so. Returns how many such leaders there are.
-    #[doc(hidden)]
     pub fn wake_cut_off_leaders(&self) -> usize {
         let mut cut_off = self.partitions();
         cut_off.retain(|partition| partition.check_not_cut_off().is_err());

@@ -33,7 +33,6 @@ fn mount_point<'a>(mounts: &'a str, (dir, highest): (&str, &str)) -> Option<&'a 
 }
 
 /// A warning for each volume that is mounted for another image's data, but holds none of the node's `dirs`.
-#[doc(hidden)]
 pub fn unused_volume_warnings(dirs: &[PathBuf]) -> Vec<String> {
     unused_volumes(&mounts(), dirs)
 }

@@ -49,7 +49,6 @@ pub fn container_file(root: &Path) -> Result<Option<PathBuf>, ConfigError> {
 ///
 /// # Errors
 /// Those of [`container_file`].
-#[doc(hidden)]
 pub fn other_container_file(
     root: &Path,
     variables: &[(String, String)],
@@ -88,7 +87,7 @@ fn is_there(file: &Path) -> Result<bool, ConfigError> {
 /// The entries that a container needs besides the given ones: data on the image's volume, and ports that can be reached
 /// from outside of it. Without any word on listeners clients reach the broker as `localhost:9092`, as with Apache
 /// Kafka's image; advertised ports are listened on; a given key is left alone.
-pub fn container_defaults(given: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+pub(crate) fn container_defaults(given: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let is_given = |keys: &[&str]| keys.iter().any(|key| given.contains_key(*key));
     let mut defaults = listeners::defaults(given);
     let mut add = |key: &str, value: &str| defaults.insert(key.to_owned(), value.to_owned());

@@ -82,7 +82,6 @@ pub struct NetworkConfig {
 
 impl NetworkConfig {
     /// The weight of the heaviest request, in a process that may use `memory_bytes`.
-    #[doc(hidden)]
     pub fn max_weight(&self, memory_bytes: usize) -> usize {
         /// Such a request occupies a worker for about a second.
         const MAX_DEFAULT: usize = 256 << 20;

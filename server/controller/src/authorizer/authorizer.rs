@@ -73,7 +73,6 @@ impl Authorizer {
     }
 
     /// The ACLs that it judges by at present.
-    #[doc(hidden)]
     pub fn acls(&self) -> Option<Acls> {
         Some(self.0.as_ref()?.metadata.peek().acls().clone())
     }

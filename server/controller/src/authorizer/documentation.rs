@@ -3,7 +3,8 @@
 use highwater_cluster::acls::Operation;
 
 use crate::authorizer::resource::type_name;
-use crate::authorizer::{Purpose, ResourceType, Right, TABLE};
+use crate::authorizer::table::TABLE;
+use crate::authorizer::{Purpose, ResourceType, Right};
 
 const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rights.md");
 const REWRITE: &str = "HIGHWATER_REWRITE_DOCS";

@@ -18,4 +18,4 @@ pub use authorizer::Authorizer;
 pub use highwater_cluster::acls::{Operation, ResourceType};
 pub use resource::{Resource, denial_text};
 pub use right::{Line, Purpose, Right};
-pub use table::{TABLE, line};
+pub use table::line;

@@ -13,7 +13,7 @@ macro_rules! table {
     (@or $or:ident) => { Some(Operation::$or) };
     ($($key:literal $api:ident: $($purpose:ident $(($version:literal))? $operation:ident on $type:ident $(or $or:ident)?),*;)*) => {
         /// Every API, by ascending key.
-        pub const TABLE: &[Line] = &[$(Line {
+        pub(crate) const TABLE: &[Line] = &[$(Line {
             key: $key,
             api: stringify!($api),
             rights: &[$(Right {

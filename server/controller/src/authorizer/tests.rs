@@ -10,6 +10,7 @@ use kafka_protocol::ResponseError::*;
 use kafka_protocol::messages::ApiKey;
 use uuid::Uuid;
 
+use super::table::TABLE;
 use super::*;
 use crate::metadata::MetadataPublisher;
 

@@ -61,7 +61,6 @@ pub enum MetadataError {
 
 impl MetadataError {
     /// The file at `path` has a content that it cannot have.
-    #[doc(hidden)]
     pub fn corrupt(path: impl AsRef<Path>, reason: impl Into<String>) -> Self {
         let (path, reason) = (path.as_ref().display().to_string(), reason.into());
         Self::Corrupt { path, reason }

@@ -23,6 +23,5 @@ pub use log_config::{metadata_log_config, metadata_topic_id, metadata_topic_part
 pub use publisher::{MetadataPublisher, MetadataSubscriber};
 pub use replica::MetadataReplica;
 pub use snapshot_id::SnapshotId;
-#[doc(hidden)]
 pub use survey::Survey;
 pub use unchecked_acls::notice_unchecked_acls;

@@ -121,7 +121,7 @@ impl MetadataReplica {
     }
 
     /// Whether [`Self::mark_lost`] was called.
-    pub fn was_lost(&self) -> bool {
+    pub(crate) fn was_lost(&self) -> bool {
         self.was_lost
     }
 

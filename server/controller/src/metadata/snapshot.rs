@@ -127,7 +127,7 @@ pub(crate) fn remove_older(dir: &Path, newest: &SnapshotId) -> Result<(), Metada
 
 /// Writes a file so that its name stands for the old content or the whole new one, also after a crash. Only
 /// its owner may read it.
-pub fn write_durably(
+pub(crate) fn write_durably(
     path: &Path,
     temporary_suffix: &str,
     content: &[u8],

@@ -112,7 +112,6 @@ impl QuorumServer {
     }
 
     /// The vote that this node has saved last.
-    #[doc(hidden)]
     pub fn saved_vote(&self) -> QuorumVote {
         quorum_vote(self.node.vote())
     }

@@ -35,7 +35,6 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// The features by which `node` says that its JAAS entries have these SCRAM `users`, under the dynamic settings of
 /// `image`.
-#[doc(hidden)]
 pub fn jaas_users_features(
     users: &BTreeSet<String>,
     image: &ClusterImage,
@@ -170,7 +169,6 @@ fn decide(
 
 /// Sweeps after changes of the metadata while this node, which registers as `own`, is the active controller. Runs
 /// until the controller stops.
-#[doc(hidden)]
 pub async fn sweep_deleted_users(controller: ControllerHandle, own: ControllerRegistrationRequest) {
     let mut published = controller.committed().published_offset();
     let mut active = controller.active_controller();

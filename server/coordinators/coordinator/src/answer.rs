@@ -37,7 +37,6 @@ impl<T: Send + 'static> Answer<T> {
     }
 
     /// Joins answers into one, in their order. It is ready if all of them are.
-    #[doc(hidden)]
     pub fn all(answers: Vec<Self>) -> Answer<Vec<T>> {
         let is_parked = |answer: &Self| matches!(answer, Answer::Parked(_));
         if answers.iter().any(is_parked) {

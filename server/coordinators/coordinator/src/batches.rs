@@ -63,7 +63,7 @@ pub fn cut_into_batches(
 }
 
 /// Returns a batch size limit under which even the largest of `records` fits.
-pub fn room_for_largest(records: &[RecordSize]) -> usize {
+pub(crate) fn room_for_largest(records: &[RecordSize]) -> usize {
     let largest = records.iter().map(|size| size.bytes).max().unwrap_or(0);
     (largest + RECORD_OVERHEAD_BYTES + BATCH_HEADER_BYTES).div_ceil(7) * 8
 }

@@ -33,7 +33,7 @@ pub fn partition_for(key: &str, partitions: i32) -> i32 {
 }
 
 /// The broker that leads the partition of a coordinator's `topic` that `key` belongs to, if there is one.
-pub fn leader_for(image: &ClusterImage, topic: &str, key: &str) -> Option<BrokerId> {
+pub(crate) fn leader_for(image: &ClusterImage, topic: &str, key: &str) -> Option<BrokerId> {
     let topic = image.topic(topic)?;
     let partitions = i32::try_from(topic.partitions.len()).ok()?;
     topic.partition(partition_for(key, partitions))?.leader
@@ -107,7 +107,6 @@ impl<S: StateMachine> Coordinator<S> {
     }
 
     /// Charges shards that are loaded from now on to `budget`. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn set_budget(&self, budget: &StateBudget) {
         let mut own = budget.clone();
         own.account = budget.account.sibling();

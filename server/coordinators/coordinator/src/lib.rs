@@ -26,14 +26,11 @@ pub mod transactions;
 mod tests;
 
 pub use answer::{Answer, Waiting};
-#[doc(hidden)]
-pub use batches::{RecordSize, append_batches, cut_into_batches, room_for_largest};
-#[doc(hidden)]
+pub(crate) use batches::room_for_largest;
+pub use batches::{RecordSize, append_batches, cut_into_batches};
 pub use budget::{Charge, NO_ROOM, StateBudget, shrink, weigh};
-#[doc(hidden)]
-pub use coordinator::leader_for;
+pub(crate) use coordinator::leader_for;
 pub use coordinator::{Coordinator, partition_for};
-#[doc(hidden)]
 pub use highwater_host::memory::{Count, Growth};
 pub use log::{Appended, Commit, CoordinatorLog, LoadedChunk, coordinator_error};
 pub use replicated_log::ReplicatedLog;

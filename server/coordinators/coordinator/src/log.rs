@@ -22,14 +22,12 @@ pub trait CoordinatorLog<S: StateMachine>: Send + Sync + 'static {
     /// Returns the approximate size of an append that may be delayed to share a batch, or `None` if it must be written
     /// at once. Other operations may run before the state machine learns that a delayed append was refused, so the
     /// state must tolerate that.
-    #[doc(hidden)]
     fn shareable_bytes(&self, _append: &S::Append) -> Option<usize> {
         None
     }
 
     /// Writes several [shareable](Self::shareable_bytes) appends as one batch, and returns a result for each. `None`
     /// means that nothing was written.
-    #[doc(hidden)]
     fn append_shared(
         &self,
         _partition: i32,

@@ -48,7 +48,6 @@ impl ReplicatedLog {
     }
 
     /// The size of the largest batch that the partition accepts.
-    #[doc(hidden)]
     pub fn max_batch_bytes(&self, partition: i32) -> Result<usize, ResponseError> {
         let config = self.partition(partition)?.log().config();
         Ok(config.max_message_bytes.min(config.segment_bytes as usize))
@@ -69,8 +68,7 @@ impl ReplicatedLog {
 
     /// Appends one record batch regardless of `max.message.bytes`, as the controller does. Use this only for records
     /// that can be neither split nor dropped, and that are about as large as a batch that was already accepted.
-    #[doc(hidden)]
-    pub fn append_of_any_size(
+    pub(crate) fn append_of_any_size(
         &self,
         partition: i32,
         leader_epoch: i32,
@@ -166,14 +164,12 @@ impl ReplicatedLog {
     }
 
     /// The offset of the first record that can be read.
-    #[doc(hidden)]
     pub fn start_offset(&self, partition: i32) -> Result<i64, ResponseError> {
         Ok(self.partition(partition)?.log().log_start_offset())
     }
 
     /// Deletes the records below a committed offset. Waits for the disk.
-    #[doc(hidden)]
-    pub fn delete_before(&self, partition: i32, offset: i64) -> Result<(), ResponseError> {
+    pub(crate) fn delete_before(&self, partition: i32, offset: i64) -> Result<(), ResponseError> {
         let partition = self.partition(partition)?;
         if offset <= partition.log().log_start_offset() {
             return Ok(());

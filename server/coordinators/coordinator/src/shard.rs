@@ -90,7 +90,7 @@ impl<S: StateMachine> Shard<S> {
         self.leader_epoch
     }
 
-    pub fn is_unloaded(&self) -> bool {
+    pub(crate) fn is_unloaded(&self) -> bool {
         matches!(aside::lock(&self.inner).phase, Phase::Unloaded)
     }
 

@@ -75,13 +75,11 @@ pub trait StateMachine: Sized + Send + 'static {
     ) -> Effects<Self>;
 
     /// The state's memory accounting, if it has any.
-    #[doc(hidden)]
     fn charge(&mut self) -> Option<&mut Charge> {
         None
     }
 
     /// Estimates the state's memory.
-    #[doc(hidden)]
     fn count(&self) -> Count {
         Count::default()
     }

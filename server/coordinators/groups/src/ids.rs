@@ -43,7 +43,6 @@ impl GroupType {
 }
 
 /// Converts `text` to an `Arc<str>`, without allocating if it is empty, as the metadata of most offsets is.
-#[doc(hidden)]
 pub fn shared_text(text: &str) -> Arc<str> {
     if text.is_empty() {
         Arc::default()

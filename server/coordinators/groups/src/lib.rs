@@ -24,7 +24,6 @@ pub mod state;
 mod topic;
 mod topology;
 
-pub use highwater_config::settings::{ConsumerGroupConfig, GroupConfig};
 pub use highwater_coordinator::partition_for;
 pub use ids::{
     GroupId, GroupType, MemberId, OFFSETS_TOPIC, Partitions, TopicIdPartition, by_topic,
@@ -32,4 +31,3 @@ pub use ids::{
 };
 pub use replicated_log::ReplicatedOffsetsLog;
 pub use runtime::GroupCoordinator;
-pub use state::GroupShard;

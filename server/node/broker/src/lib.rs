@@ -9,13 +9,10 @@ pub mod api;
 pub mod broker;
 mod diagnosis;
 pub mod log_dirs;
-#[doc(hidden)]
 pub mod loggers;
 pub mod metrics;
 mod node;
-#[doc(hidden)]
 pub mod release;
-#[doc(hidden)]
 pub mod runtime;
 mod security;
 

@@ -46,9 +46,7 @@ use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
 
 use self::caller::{ACTION_TIMEOUT, Caller, OVERVIEW_TIMEOUT};
-#[doc(hidden)]
 pub use self::memory::MemoryUse;
-#[doc(hidden)]
 pub use self::schemas::{ChosenSchema, Decode, Decoded, NamedSchema, Schemas};
 
 /// Calls that read records at the same time. Each holds one answer to a fetch and what it keeps of the records.
@@ -153,13 +151,11 @@ impl Console {
     }
 
     /// Has the pages show these schemas, and decode records with them. Only the first call counts.
-    #[doc(hidden)]
     pub fn show_schemas(&self, schemas: Arc<dyn Schemas>) {
         self.0.schemas.get_or_init(|| schemas);
     }
 
     /// `http.max.response.bytes`.
-    #[doc(hidden)]
     pub fn response_budget(&self) -> &ResponseBudget {
         &self.0.responses
     }

@@ -109,7 +109,6 @@ impl AutoTopicCreation {
 
     /// Whether [`create_described`](Self::create_described) is of use for this topic now: it is not being made, and has
     /// not just failed.
-    #[doc(hidden)]
     pub fn is_due(&self, name: &str) -> bool {
         let in_flight = self.in_flight.lock();
         let is_free = in_flight.len() < MAX_IN_FLIGHT && !in_flight.contains_key(name);
@@ -120,7 +119,6 @@ impl AutoTopicCreation {
     /// Begins to make topics as they are described, and does not wait. A replication factor of -1 is the default, as
     /// for any topic that is made on demand. A topic that fails is not [due](Self::is_due) for `rest`, and has its
     /// [error](Self::last_error) for twice as long.
-    #[doc(hidden)]
     pub fn create_described(&self, mut topics: Vec<CreatableTopic>, rest: Duration) {
         let (_, default) = self.default_counts();
         for topic in topics.iter_mut().filter(|it| it.replication_factor == -1) {
@@ -146,13 +144,11 @@ impl AutoTopicCreation {
     }
 
     /// Why [`create_described`](Self::create_described) has lately failed for this topic.
-    #[doc(hidden)]
     pub fn last_error(&self, name: &str) -> Option<Arc<str>> {
         self.failures.lock().reason(name, clock::now())
     }
 
     /// Why the controller has lately refused to make this topic on demand.
-    #[doc(hidden)]
     pub fn last_refusal(&self, name: &str) -> Option<Arc<str>> {
         self.refusals.lock().reason(name, clock::now())
     }
@@ -341,7 +337,6 @@ impl AutoTopicCreation {
 }
 
 /// An entry of `create.topics` as a request has it.
-#[doc(hidden)]
 pub fn creatable(topic: &InitialTopic) -> CreatableTopic {
     let configs = topic.settings.iter().map(|(key, value)| {
         CreatableTopicConfig::default()

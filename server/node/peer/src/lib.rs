@@ -16,13 +16,10 @@ mod links;
 pub mod observer;
 pub mod offsets;
 pub mod outages;
-#[doc(hidden)]
 pub mod outranked_settings;
 pub mod producer_ids;
-#[doc(hidden)]
 pub mod share;
 pub mod transactions;
-#[doc(hidden)]
 pub mod unregistered_listeners;
 
 #[cfg(test)]

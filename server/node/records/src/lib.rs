@@ -29,15 +29,11 @@ pub mod fetch_session;
 mod part;
 mod readers;
 pub mod refusals;
-#[doc(hidden)]
 pub mod share;
-#[doc(hidden)]
 pub mod stranded;
 mod timing;
 
 pub use blocking_jobs::BlockingJobs;
 pub use part::RecordsPart;
-#[doc(hidden)]
 pub use readers::Readers;
-#[doc(hidden)]
 pub use timing::Timing;

@@ -146,7 +146,7 @@ pub struct Refusals {
 impl Refusals {
     /// Counts and logs that `topic_partition` has refused a request of `who` with `error`, if that error is about
     /// replication.
-    pub fn on_partition_error(
+    pub(crate) fn on_partition_error(
         &self,
         error: &PartitionError,
         topic_partition: &dyn Display,

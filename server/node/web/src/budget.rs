@@ -31,7 +31,6 @@ impl ResponseBudget {
     }
 
     /// The bytes that responses hold now.
-    #[doc(hidden)]
     pub fn used(&self) -> usize {
         (units(self.limit) as usize - self.units.available_permits()) * UNIT_BYTES
     }

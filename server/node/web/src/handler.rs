@@ -31,7 +31,6 @@ pub trait Handler: Send + Sync + 'static {
     }
 
     /// The response to a request that the server refuses for its host name or its login.
-    #[doc(hidden)]
     fn refusal(&self, status: StatusCode, reason: &'static str) -> Response<Body> {
         text(status, reason)
     }

@@ -39,7 +39,6 @@ impl AllowedHosts {
 }
 
 /// Whether a request names the `configured` host, or one that no web site can own.
-#[doc(hidden)]
 pub fn is_own_host(headers: &HeaderMap, configured: &str) -> bool {
     let Some(requested) = requested_host(headers) else {
         // Browsers always send one.
@@ -63,7 +62,6 @@ fn is_container_host(name: &str) -> bool {
 }
 
 /// Whether a request comes from a page of this server, or from no page at all.
-#[doc(hidden)]
 pub fn is_same_origin(headers: &HeaderMap) -> bool {
     let is_own = |origin: &HeaderValue| {
         let origin = origin.to_str().ok().and_then(|it| it.split_once("://"));

@@ -26,13 +26,10 @@ mod server;
 mod test_pages;
 mod write_deadline;
 
-#[doc(hidden)]
 pub use admission::DISPLACED;
 pub use broker_pages::{BrokerSite, ConsoleQuery, PARTITIONS_PER_PAGE, Pages, WriteMetrics};
-#[doc(hidden)]
 pub use budget::{Reserved, ResponseBudget};
 pub use handler::{Body, Handler, response, text};
-#[doc(hidden)]
 pub use kept_alive::ConnectionLimits;
 pub use security::WebSecurity;
 pub use server::{WebServer, WebSockets};

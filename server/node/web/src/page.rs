@@ -8,7 +8,7 @@ use percent_encoding::percent_decode_str;
 use super::{Body, response, text};
 
 /// The console of a broker.
-pub const CONSOLE: &str = concat!(
+pub(crate) const CONSOLE: &str = concat!(
     include_str!("page/console.html"),
     "<style nonce=\"{nonce}\">\n",
     include_str!("page/style.css"),

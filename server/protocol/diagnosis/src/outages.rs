@@ -84,7 +84,7 @@ impl Outages {
 
 impl TopicOutage {
     /// Such as `broker 2 and broker 3`.
-    pub fn missing_brokers(&self) -> String {
+    pub(crate) fn missing_brokers(&self) -> String {
         Vec::from_iter(self.missing.iter().map(|id| format!("broker {id}"))).join(" and ")
     }
 }

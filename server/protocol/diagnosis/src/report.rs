@@ -134,7 +134,7 @@ impl Viewer<'_> {
     }
 
     /// Whether it may describe all of these resources.
-    pub fn sees_all(&self, about: &About) -> bool {
+    pub(crate) fn sees_all(&self, about: &About) -> bool {
         let sees = |name: &Option<String>, resource: fn(&str) -> Resource<'_>| {
             // An ACL that denies the whole name does not match a clipped one.
             name.as_deref().is_none_or(|name| {

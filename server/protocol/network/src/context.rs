@@ -100,7 +100,6 @@ impl RequestContext {
     }
 
     /// Only counts an error: for one that a node gets, and handles or passes on.
-    #[doc(hidden)]
     pub fn count_quietly(&self, error: ResponseError) {
         self.metrics.count_error(self.api_key, error.code());
         if error == ResponseError::NotController

@@ -14,7 +14,6 @@ pub trait RequestHandler: Send + Sync + 'static {
 
     /// Handles small Produce requests of one version that have arrived together. It takes the first of `frames` and as
     /// many more as it likes, and calls `on_dispatched` for each in order. Only the last may still be running then.
-    #[doc(hidden)]
     fn handle_produces(
         self: &Arc<Self>,
         ctx: &mut RequestContext,
@@ -34,7 +33,6 @@ pub trait RequestHandler: Send + Sync + 'static {
 
     /// Whether a request with `api_key` may begin while one with `parked_api_key` is parked on its connection. Only the
     /// latest parked request is asked about, so the relation must be transitive.
-    #[doc(hidden)]
     fn may_overlap(&self, parked_api_key: i16, api_key: i16) -> bool {
         let _ = (parked_api_key, api_key);
         true
@@ -42,7 +40,6 @@ pub trait RequestHandler: Send + Sync + 'static {
 
     /// The bytes of memory that handling the request in `frame` may take, besides the frame. Any number above
     /// `limit` does for a request that is heavier.
-    #[doc(hidden)]
     fn weight(&self, frame: &[u8], limit: usize) -> usize {
         let _ = (frame, limit);
         0

@@ -30,27 +30,20 @@ mod stop_flag;
 #[cfg(test)]
 mod in_memory_tests;
 
-#[doc(hidden)]
 pub use census::{Census, ListenerTotals};
 pub use connection_rates::AddressRates;
 pub use context::RequestContext;
-#[doc(hidden)]
 pub use early_answers::EarlyAnswers;
 pub use handler::RequestHandler;
 pub use listener::{BindError, Listener, ListenerConfig, ListenerKind};
-#[doc(hidden)]
 pub use loopbacks::Loopbacks;
-#[doc(hidden)]
 pub use memory::Draft;
-#[doc(hidden)]
 pub use metrics::Stages;
 pub use metrics::{ApiCounters, NetworkMetrics, TIME_BUCKETS};
-#[doc(hidden)]
 pub use observed::History;
 pub use registry::NetworkSettings;
 pub use security::{ListenerSasl, ListenerSecurity, OfferedMechanism};
 pub use server::{NetworkConfig, SocketServer};
-#[doc(hidden)]
 pub use session::Fetches;
 pub use session::{ANONYMOUS, Proof, Session};
 pub use stop_flag::StopFlag;

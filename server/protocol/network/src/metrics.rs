@@ -142,13 +142,11 @@ impl NetworkMetrics {
     }
 
     /// The fetches of followers, or of consumers, that were answered.
-    #[doc(hidden)]
     pub fn fetches(&self, of_followers: bool) -> &ApiCounters {
         &self.fetches[usize::from(of_followers)]
     }
 
     /// Times the [`Stages`] of requests from now on, which costs each another look at the clock.
-    #[doc(hidden)]
     pub fn begin_timing_stages(&self) {
         let rows = API_KEYS + self.fetches.len();
         self.stages
@@ -160,19 +158,16 @@ impl NetworkMetrics {
     }
 
     /// The stages of the requests of an api key, if they are timed.
-    #[doc(hidden)]
     pub fn stages(&self, api_key: i16) -> Option<&Stages> {
         self.stages.get()?[..API_KEYS].get(usize::try_from(api_key).ok()?)
     }
 
     /// The stages of [`fetches`](Self::fetches), if they are timed.
-    #[doc(hidden)]
     pub fn fetch_stages(&self, of_followers: bool) -> Option<&Stages> {
         self.stages.get()?.get(API_KEYS + usize::from(of_followers))
     }
 
     /// The connections by listener and client software.
-    #[doc(hidden)]
     pub fn census(&self) -> &Census {
         &self.census
     }
@@ -211,13 +206,11 @@ impl NetworkMetrics {
     }
 
     /// How much of their budgets requests and responses use.
-    #[doc(hidden)]
     pub fn memory_usage(&self) -> impl Iterator<Item = highwater_host::memory::Usage> {
         self.memory.get().into_iter().flat_map(|it| it.usage())
     }
 
     /// How many connections the broker ended for the sake of its memory, by the name of the reason.
-    #[doc(hidden)]
     pub fn refused_for_memory(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let counts = self.shortages.iter().map(|count| count.load(Relaxed));
         Shortage::NAMES.into_iter().zip(counts)

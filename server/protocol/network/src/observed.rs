@@ -69,7 +69,6 @@ impl Milestones {
 }
 
 impl RequestContext {
-    #[doc(hidden)]
     pub fn client(&self) -> Client {
         Client {
             host: self.peer.ip().to_canonical().to_string(),
@@ -78,13 +77,11 @@ impl RequestContext {
         }
     }
 
-    #[doc(hidden)]
     pub fn is_librdkafka(&self) -> bool {
         self.metrics.census().is_librdkafka(self.connection_id)
     }
 
     /// `None` until the first request after the handshakes.
-    #[doc(hidden)]
     pub fn history(&self) -> Option<History> {
         let milestones = &self.session.milestones;
         let ready_at = (*milestones.ready_at.lock())?;
@@ -98,7 +95,6 @@ impl RequestContext {
     }
 
     /// Records an event of this client. `detail` must have no secret, and nothing of a record's content.
-    #[doc(hidden)]
     pub fn record(&self, about: About, what: What, detail: &str) {
         self.occur(about, what, detail);
     }
@@ -119,14 +115,12 @@ impl RequestContext {
     }
 
     /// As [`count_error`](Self::count_error), with the resource and the reason for the log. The reason may be empty.
-    #[doc(hidden)]
     pub fn refuse(&self, error: ResponseError, about: About, reason: &str) {
         let (api_key, code) = (self.api_key, error.code());
         self.refuse_as(What::Refused { api_key, code }, error, about, reason);
     }
 
     /// As [`refuse`](Self::refuse), for a refusal that has a kind of event of its own.
-    #[doc(hidden)]
     pub fn refuse_as(&self, what: What, error: ResponseError, about: About, reason: &str) {
         self.count_quietly(error);
         if error == ResponseError::NotLeaderOrFollower {
@@ -153,21 +147,18 @@ impl RequestContext {
     }
 
     /// Records why the connection is of no use to its client.
-    #[doc(hidden)]
     pub fn record_rejection(&self, why: Rejection, detail: &str) {
         let listener = self.listener.name.clone();
         self.record(About::default(), What::Rejected { listener, why }, detail);
     }
 
     /// Records that the broker closes the connection, where no other kind of [`Rejection`] says why.
-    #[doc(hidden)]
     pub fn record_closing(&self, reason: CloseReason, detail: &str) {
         let reason = reason.as_str().to_owned();
         self.record_rejection(Rejection::Closed { reason }, detail);
     }
 
     /// To be called for each request, once its header is known.
-    #[doc(hidden)]
     #[inline]
     pub fn on_request(&self) {
         if !self.session.milestones.has_arrived.load(Relaxed) {
@@ -202,7 +193,6 @@ impl RequestContext {
     }
 
     /// To be called for each batch that is appended.
-    #[doc(hidden)]
     #[inline]
     pub fn on_written(&self, topic: &str, records: i64) {
         if !self.session.milestones.has_written_more.load(Relaxed) {

@@ -284,7 +284,6 @@ impl NetworkSettings {
     }
 
     /// Sets `queued.max.waiting.bytes` and `queued.max.response.bytes`, as far as they are given.
-    #[doc(hidden)]
     pub fn set_budgets(
         &self,
         waiting_bytes: impl Into<Option<usize>>,
@@ -295,7 +294,6 @@ impl NetworkSettings {
     }
 
     /// The memory that the server shares with the node's state.
-    #[doc(hidden)]
     pub fn node_memory(&self) -> &Arc<NodeMemory> {
         &self.0.memory.node
     }

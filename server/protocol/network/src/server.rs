@@ -62,7 +62,6 @@ impl SocketServer {
     }
 
     /// Waits until the listeners that were added between binding and starting are open, or have logged why not.
-    #[doc(hidden)]
     pub async fn until_listening(&self) {
         self.opening.closed().await;
     }

@@ -40,7 +40,6 @@ pub enum Proof {
 }
 
 /// What one Fetch of a connection means for the next.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Fetches {
     /// When the latest one was answered, if it was a follower's, by the clock of the replicas.
@@ -138,7 +137,6 @@ impl Session {
 
     /// Says what the request that is being parked keeps in memory. That counts in place of its frame and its weight.
     /// A running handler may say it before each wait; that counts if it is more.
-    #[doc(hidden)]
     #[inline]
     pub fn parks(&self, bytes: usize) {
         self.parked_bytes.store(bytes.max(1), Relaxed);
@@ -150,7 +148,6 @@ impl Session {
     }
 
     /// Says whether the Fetch that is being handled is counted as a follower's or as a consumer's.
-    #[doc(hidden)]
     #[inline]
     pub fn fetches_as_follower(&self, is_follower: bool) {
         self.is_follower.store(is_follower, Relaxed);
@@ -160,7 +157,6 @@ impl Session {
         self.is_follower.load(Relaxed)
     }
 
-    #[doc(hidden)]
     #[inline]
     pub fn fetches(&self) -> &Fetches {
         &self.fetches
@@ -171,26 +167,22 @@ impl Session {
     }
 
     /// When a request of this connection first got NOT_LEADER_OR_FOLLOWER.
-    #[doc(hidden)]
     pub fn misdirected_at(&self) -> Option<Instant> {
         self.misdirected_at.get().copied()
     }
 
     /// Where the handlers of Fetch and ListOffsets keep what a consumer's connection has met.
-    #[doc(hidden)]
     #[inline]
     pub fn fetch_state(&self) -> &OnceLock<Box<dyn Any + Send + Sync>> {
         &self.fetch_state
     }
 
     /// The hash of the group of which this connection's client was last a member; 0 is none.
-    #[doc(hidden)]
     pub fn group(&self) -> &AtomicU64 {
         &self.group
     }
 
     /// Where the handler of Produce keeps what one request of the connection means for the next.
-    #[doc(hidden)]
     #[inline]
     pub fn produce_state(&self) -> &OnceLock<Box<dyn Any + Send + Sync>> {
         &self.produce_state
@@ -198,12 +190,10 @@ impl Session {
 
     /// Set when the connection ends, or the client has closed its side. Responses are still sent. But a killed client
     /// looks the same, so no response may hand over what would be lost with it, such as acquired records.
-    #[doc(hidden)]
     pub fn closed(&self) -> &StopFlag {
         &self.closed
     }
 
-    #[doc(hidden)]
     #[inline]
     pub fn early_answers(&self) -> &EarlyAnswers {
         &self.early_answers
@@ -216,7 +206,6 @@ impl Session {
     /// Waits for `future`, for a parked request that may be answered at any time. `None` when the client has gone, a
     /// follower has sent another request behind it, or the broker needs the request's memory. A consumer would then ask
     /// again at once, so its connection rests a little.
-    #[doc(hidden)]
     pub async fn long_poll<F: Future>(&self, future: F) -> Option<F::Output> {
         const REST_MS: u32 = 100;
         let mut future = pin!(future);

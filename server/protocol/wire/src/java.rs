@@ -9,7 +9,6 @@ pub fn java_hash(text: &str) -> i32 {
 
 /// Sorts groups, or the members of a group, by their ids as Kafka's coordinator lists them. It walks a table in which
 /// Fibonacci hashing gives each id its slot; where ids share a slot there, their order can differ.
-#[doc(hidden)]
 pub fn sort_as_coordinator<T>(items: &mut [T], id: impl Fn(&T) -> &str) {
     const TWO_TO_THE_64_BY_GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
     items.sort_by_cached_key(|item| {

@@ -12,15 +12,12 @@ pub mod client;
 mod decode;
 pub mod java;
 pub mod kafka_names;
-#[doc(hidden)]
 pub mod messages;
 pub mod re2;
 mod repeats;
 pub mod reply;
 pub mod request_shape;
-#[doc(hidden)]
 pub mod schema;
-#[doc(hidden)]
 pub mod strings;
 pub mod throttle;
 
@@ -28,7 +25,6 @@ pub use decode::{DecodeError, decode};
 pub use highwater_types::primitives;
 pub use repeats::Repeats;
 pub use reply::{CloseReason, Dispatched, Reply, ResponseBody, ResponseWriter};
-#[doc(hidden)]
 pub use schema::Api;
 
 /// One more than the highest api key that a table may hold.

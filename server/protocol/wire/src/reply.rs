@@ -190,7 +190,6 @@ impl ResponseBody {
 
     /// The bytes that take memory of their own: all but spliced records, which are pages of a file, and what
     /// each piece needs to be held and queued.
-    #[doc(hidden)]
     pub fn own_bytes(&self) -> usize {
         const PIECE_BYTES: usize = 96;
         self.len() - self.spliced_bytes + self.rest.len() * PIECE_BYTES
@@ -218,14 +217,12 @@ impl ResponseBody {
     }
 
     /// Keeps `guard` until the beginning of the response has gone to the socket, or the response is dropped.
-    #[doc(hidden)]
     pub fn keep_until_sent(&mut self, guard: impl Send + 'static) {
         self.first = Bytes::from_owner(Guarded(std::mem::take(&mut self.first), guard));
         self.has_guard = true;
     }
 
     /// Whether the response [keeps a guard](Self::keep_until_sent), to whose owner it matters whether the client is still there.
-    #[doc(hidden)]
     pub fn has_guard(&self) -> bool {
         self.has_guard
     }
@@ -236,7 +233,6 @@ impl ResponseBody {
     }
 
     /// As [`Self::into_pieces`], without taking them.
-    #[doc(hidden)]
     pub fn pieces(&self) -> impl Iterator<Item = &Bytes> {
         std::iter::once(&self.first).chain(&self.rest)
     }

@@ -18,7 +18,6 @@ mod protobuf;
 mod work;
 
 pub use adapted::Adapted;
-#[doc(hidden)]
 pub use avro::Spelling;
 use error::{Cause, Excerpt};
 pub use error::{Error, Limit, Result};
@@ -68,7 +67,6 @@ pub enum Policy {
 }
 
 /// An encoded record, and what to warn of.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Checked {
     pub data: Vec<u8>,
@@ -273,7 +271,6 @@ impl Schema {
 
     /// As [`encode`](Self::encode), for JSON that another program may have printed. Reports a value that fits its Avro
     /// type but not its logical type.
-    #[doc(hidden)]
     pub fn encode_spelt(
         &self,
         json: &str,
@@ -306,7 +303,6 @@ impl Schema {
     ///
     /// # Errors
     /// When there is no such message.
-    #[doc(hidden)]
     pub fn example(&self, message: Option<&str>) -> Result<Option<String>> {
         let example = match (&self.0, message) {
             (Parsed::Protobuf(schema), _) => schema.example(message)?,

@@ -14,7 +14,7 @@ use crate::state::{Link, Version};
 use crate::topic::highest_id_record;
 
 /// A property that repeats the version's number, so that an old text can become a new version.
-pub const VERSION_KEY: &str = "confluent:version";
+pub(crate) const VERSION_KEY: &str = "confluent:version";
 /// How many versions of other subjects are parsed to see whether they are the same schema.
 const MAX_SIMILAR: usize = 100;
 

@@ -42,7 +42,7 @@ pub use compatibility::Level;
 pub use content::{Content, Reference, SchemaType};
 pub use error::{Code, Error, Place};
 pub use highwater_schema_formats::Spelling;
-pub use identity::VERSION_KEY;
+pub(crate) use identity::VERSION_KEY;
 pub use routes::Freshness;
 pub use settings::Mode;
 pub use state::{Subjects, Version};

@@ -191,7 +191,7 @@ impl Encoder {
         Decoder::new(subjects.clone()).encoder(subject, version, message)
     }
 
-    pub fn of_id(subjects: &Subjects, id: i32, message: Option<&str>) -> Result<Self> {
+    pub(crate) fn of_id(subjects: &Subjects, id: i32, message: Option<&str>) -> Result<Self> {
         let version = subjects.owner(id).ok_or(Error::UnknownId(id))?;
         Self::of(subjects, version, message, MAX_SCHEMA_BYTES)
     }
@@ -211,7 +211,7 @@ impl Encoder {
     }
 
     /// The name of the Protobuf message, even if it is the first. `None` if the schema has no such message.
-    pub fn message_name(&self) -> Option<String> {
+    pub(crate) fn message_name(&self) -> Option<String> {
         self.parsed.schema.message_name(self.message.as_deref())
     }
 
@@ -224,7 +224,6 @@ impl Encoder {
 
     /// As [`encode`](Self::encode), for JSON that another program may have printed, with a warning if a value does
     /// not fit its logical type.
-    #[doc(hidden)]
     pub fn encode_spelt(
         &self,
         json: &str,
@@ -237,19 +236,18 @@ impl Encoder {
     }
 
     /// The JSON of an earlier version, changed to suit this schema. `None` if that does not help.
-    pub fn adapt(&self, json: &str) -> Option<highwater_schema_formats::Adapted> {
+    pub(crate) fn adapt(&self, json: &str) -> Option<highwater_schema_formats::Adapted> {
         let adapted = self.parsed.schema.adapt(json, self.message.as_deref());
         adapted.ok().flatten()
     }
 
     /// Made-up JSON for this schema, if there is any of a reasonable size.
-    #[doc(hidden)]
     pub fn example(&self) -> highwater_schema_formats::Result<Option<String>> {
         self.parsed.schema.example(self.message.as_deref())
     }
 
     /// Replaces the id or guid of a framed key or value with that of this schema.
-    pub fn reframe(&self, data: &mut [u8], header: Option<&mut [u8]>) {
+    pub(crate) fn reframe(&self, data: &mut [u8], header: Option<&mut [u8]>) {
         match (header, data) {
             (Some([1, rest @ ..]), _) if rest.len() >= 16 => {
                 rest[..16].copy_from_slice(self.guid.as_bytes())
@@ -275,19 +273,18 @@ impl Subjects {
     }
 
     /// The id of a schema with this guid. That is `preferred`, if it is among several.
-    pub fn id_of(&self, guid: uuid::Uuid, preferred: Option<i32>) -> Option<i32> {
+    pub(crate) fn id_of(&self, guid: uuid::Uuid, preferred: Option<i32>) -> Option<i32> {
         let ids = self.linked(Link::Guid(guid)).map(|it| it.id);
         ids.min_by_key(|id| Some(*id) != preferred)
     }
 
     /// A version with this id, of the subject `preferred` if that has one.
-    #[doc(hidden)]
     pub fn version_with_id(&self, id: i32, preferred: &str) -> Option<&Version> {
         self.linked_in(&Link::Id(id), preferred)
     }
 
     /// Whether a key or value names a version of `subject`.
-    pub fn is_named_by(&self, subject: &str, data: &[u8], header: Option<&[u8]>) -> bool {
+    pub(crate) fn is_named_by(&self, subject: &str, data: &[u8], header: Option<&[u8]>) -> bool {
         let version = frame(data, header).and_then(|(link, _)| self.linked_in(&link, subject));
         version.is_some_and(|it| &*it.subject == subject)
     }

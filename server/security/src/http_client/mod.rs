@@ -60,7 +60,7 @@ impl Error {
 }
 
 /// The host of a URL, without the brackets of an IPv6 address.
-pub fn host_of(url: &Uri) -> &str {
+pub(crate) fn host_of(url: &Uri) -> &str {
     url.host().unwrap_or_default().trim_matches(['[', ']'])
 }
 

@@ -52,7 +52,7 @@ impl<T> Crowd<T> {
     }
 
     /// The oldest connection of the address that has most, with that address and its number.
-    pub fn first_to_go(&self) -> Option<(IpAddr, u64, &T)> {
+    pub(crate) fn first_to_go(&self) -> Option<(IpAddr, u64, &T)> {
         let oldest = self.by_address.iter().filter_map(|(address, all)| {
             let (number, connection) = all.first_key_value()?;
             Some((all.len(), (*address, *number, connection)))

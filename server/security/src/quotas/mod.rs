@@ -14,4 +14,3 @@ pub use allowance::{Allowance, ClientQuotas, QuotaWindows, Stopwatch, Throttled}
 pub use crowd::Crowd;
 pub use rate::{Rate, Window};
 pub use rules::{Name, QuotaKind, QuotaRules};
-pub use token_bucket::TokenBucket;

@@ -4,7 +4,7 @@ use crate::quotas::rate::Window;
 
 /// Tokens that refill at the limit, up to a whole window's worth. It begins full.
 #[derive(Debug, Clone, Default)]
-pub struct TokenBucket {
+pub(crate) struct TokenBucket {
     /// What is missing from a full bucket.
     taken: f64,
     updated_ms: u64,
@@ -12,13 +12,13 @@ pub struct TokenBucket {
 
 impl TokenBucket {
     /// Takes tokens, whether or not they are there.
-    pub fn take(&mut self, tokens: f64, limit: f64, now_ms: u64) {
+    pub(crate) fn take(&mut self, tokens: f64, limit: f64, now_ms: u64) {
         self.refill(limit, now_ms);
         self.taken += tokens;
     }
 
     /// How long it takes until the bucket is no longer overdrawn.
-    pub fn throttle_ms(&mut self, limit: f64, window: Window, now_ms: u64) -> u32 {
+    pub(crate) fn throttle_ms(&mut self, limit: f64, window: Window, now_ms: u64) -> u32 {
         self.refill(limit, now_ms);
         let size = limit * window.span_ms() as f64 / 1_000.0;
         // The cast saturates, also at 0.
@@ -26,7 +26,7 @@ impl TokenBucket {
     }
 
     /// Refills the bucket, and returns whether nothing is missing from it.
-    pub fn is_full(&mut self, limit: f64, now_ms: u64) -> bool {
+    pub(crate) fn is_full(&mut self, limit: f64, now_ms: u64) -> bool {
         self.refill(limit, now_ms);
         self.taken == 0.0
     }

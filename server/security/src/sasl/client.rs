@@ -73,7 +73,6 @@ impl ClientLogin {
     }
 
     /// Name and password, if it logs in as a SCRAM user.
-    #[doc(hidden)]
     pub fn scram_user(&self) -> Option<(&str, &str)> {
         match &self.kind {
             Kind::Scram(scram) => scram.user(),
@@ -82,7 +81,6 @@ impl ClientLogin {
     }
 
     /// Has a SCRAM login show that it comes from a node with this `metadata`, so that it outlasts a change of its password.
-    #[doc(hidden)]
     pub fn show_membership(&self, metadata: Arc<dyn Credentials>) {
         if let Kind::Scram(scram) = &self.kind {
             scram.show_membership(metadata);

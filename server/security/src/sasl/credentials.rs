@@ -17,25 +17,21 @@ pub trait Credentials: Send + Sync {
     fn token(&self, id: &str) -> Option<Token>;
 
     /// Whether a credential of this user, whom a JAAS entry names, was deleted.
-    #[doc(hidden)]
     fn was_deleted(&self, _user: &str) -> bool {
         false
     }
 
     /// This node's password, if it logs in to the same listener of others as `user` by `mechanism`.
-    #[doc(hidden)]
     fn own_password(&self, _user: &str, _mechanism: Mechanism) -> Option<&str> {
         None
     }
 
     /// The cluster's secret for the salts of names that have no stored credential.
-    #[doc(hidden)]
     fn salt_secret(&self) -> Option<Arc<str>> {
         None
     }
 
     /// The count of iterations that most stored credentials have, which unknown names are then told too.
-    #[doc(hidden)]
     fn usual_iterations(&self, _mechanism: Mechanism) -> Option<i32> {
         None
     }

@@ -26,10 +26,8 @@ pub use error::{LoginError, SaslError};
 pub use jaas::{JaasEntry, JaasFile};
 pub use mechanism::Mechanism;
 pub use scram::ScramCredential;
-#[doc(hidden)]
 pub use server::UserSource;
 pub use server::{ServerExchange, ServerMechanism};
 pub use settings::{KEYS, Settings};
 pub use step::Step;
-#[doc(hidden)]
 pub use used_credential::UsedCredential;

@@ -21,7 +21,6 @@ use crate::sasl::used_credential::UsedCredential;
 const MARK_OF_FLAG: (&str, &str) = ("source", "--sasl");
 
 /// Where a SCRAM user outside the metadata comes from.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UserSource {
     /// An option `user_NAME` of a JAAS entry.
@@ -107,7 +106,6 @@ impl ServerMechanism {
     }
 
     /// Has `withdrawn` notified whenever a key that signs tokens is no longer listed.
-    #[doc(hidden)]
     pub fn report_withdrawals(&self, withdrawn: Arc<Notify>) {
         if let Kind::OAuth(oauth) = &self.kind {
             oauth.report_withdrawals(withdrawn);
@@ -115,7 +113,6 @@ impl ServerMechanism {
     }
 
     /// Where this mechanism has a password for `user` from, if it is SCRAM and has one of its own.
-    #[doc(hidden)]
     pub fn scram_user(&self, user: &str) -> Option<UserSource> {
         match &self.kind {
             Kind::Scram(scram) if !scram.has_user(user) => None,
@@ -126,7 +123,6 @@ impl ServerMechanism {
     }
 
     /// The SCRAM users whose source is [`UserSource::JaasEntry`].
-    #[doc(hidden)]
     pub fn scram_users_of_jaas_entry(&self) -> Vec<String> {
         match &self.kind {
             Kind::Scram(scram) if !scram.is_of_flag() => scram.users(),
@@ -194,7 +190,6 @@ impl ServerExchange {
     }
 
     /// What the login rests on, once it is done.
-    #[doc(hidden)]
     pub fn into_used_credential(self) -> Option<UsedCredential> {
         self.used_credential
     }

@@ -34,7 +34,6 @@ pub enum Step {
 
 impl Step {
     /// The reason of a failure whose user name is only a client's text.
-    #[doc(hidden)]
     pub const UNKNOWN_USER: &str = "unknown user for this mechanism";
 
     pub(crate) fn failed(message: &str, reason: &str, user: Option<&str>) -> Self {

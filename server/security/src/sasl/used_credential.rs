@@ -9,7 +9,6 @@ use crate::sasl::oauth::key_set::Signer;
 use crate::sasl::scram::server::ScramServer;
 
 /// The credential that a client has logged in with. Logins that nothing can take back at run time have none.
-#[doc(hidden)]
 pub struct UsedCredential {
     pub(crate) basis: Basis,
     /// The client is another node, which stays when the password is changed: it knows no other until its restart.

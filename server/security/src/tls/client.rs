@@ -88,7 +88,6 @@ impl ClientTls {
     }
 
     /// Accepts any server, for a user who has turned verification off.
-    #[doc(hidden)]
     pub fn without_verification(self) -> Self {
         Self {
             checks_trust: false,
@@ -97,7 +96,6 @@ impl ClientTls {
     }
 
     /// Whether this trust store would have accepted the server of an open connection. The error says why not.
-    #[doc(hidden)]
     pub fn still_trusts(&self, server: &PeerChain) -> Result<(), String> {
         server.check(&self.trust, Role::Server)
     }

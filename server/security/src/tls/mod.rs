@@ -34,7 +34,6 @@ pub use authority::{Authority, Issued, is_valid_host};
 pub use client::{ClientTls, check_handshake};
 pub use error::{HandshakeError, TlsError};
 pub use options::Settings;
-#[doc(hidden)]
 pub use peer::PeerChain;
 pub use server::ServerTls;
 pub use stream::TlsStream;

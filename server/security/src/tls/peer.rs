@@ -6,7 +6,6 @@ use crate::tls::certificate::Certificate;
 use crate::tls::trust::{Role, Trust};
 
 /// What is needed to judge the peer of an open connection again, after the trust store has changed.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct PeerChain {
     pub(crate) own: CertificateDer<'static>,

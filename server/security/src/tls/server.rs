@@ -133,7 +133,6 @@ impl ServerTls {
     }
 
     /// Whether this trust store would have accepted the client of an open connection. The error says why not.
-    #[doc(hidden)]
     pub fn still_trusts(&self, client: &PeerChain) -> Result<(), String> {
         let trust = self.trust.as_ref().ok_or("there is no trust store")?;
         client.check(trust, Role::Client)
@@ -145,7 +144,6 @@ impl ServerTls {
     }
 
     /// The subject of that certificate, and its end.
-    #[doc(hidden)]
     pub fn first_to_expire(&self) -> (String, i64) {
         let [one, other] =
             (self.in_use()).map(|identity| identity.first_to_expire(self.trust.as_deref()));

@@ -8,7 +8,6 @@
 
 pub mod admin;
 pub mod consumer;
-#[doc(hidden)]
 pub mod outage;
 pub mod producer;
 mod warnings;

@@ -57,6 +57,5 @@ mod tool;
 mod topics;
 mod transactions;
 
-#[doc(hidden)]
 pub use short_forms::{SHORT_FORMS, ShortForm, add_default_connection, with_optional_address};
 pub use tool::{Tool, is_tool, named_by_program, scripts, with_kafka_values};

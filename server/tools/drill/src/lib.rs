@@ -40,11 +40,7 @@ mod story;
 mod transcript;
 mod verdict;
 
-#[doc(hidden)]
 pub use arguments::DrillArguments;
-#[doc(hidden)]
 pub use drill::drill;
-#[doc(hidden)]
 pub use guard::guard;
-#[doc(hidden)]
 pub use report::{NOT_JUDGED, Report};

@@ -14,7 +14,6 @@ impl Cluster {
     ///
     /// # Errors
     /// When a rack has no name or gets no broker, or the settings have `broker.rack` too.
-    #[doc(hidden)]
     pub fn with_racks(mut self, racks: &[impl AsRef<str>]) -> anyhow::Result<Self> {
         if racks.is_empty() {
             return Ok(self);

@@ -14,7 +14,6 @@ const DEFAULT_MAX_MAPS: u64 = 65_530;
 const MEMORY_BYTES_PER_MAP: u64 = 128 << 10;
 
 /// The memory that the operator has given the process. It has to be set before anything is sized by the memory limit.
-#[doc(hidden)]
 pub static GIVEN_MEMORY: OnceLock<u64> = OnceLock::new();
 
 /// The least of [`GIVEN_MEMORY`], the control group's memory limit, a third of `RLIMIT_DATA`, and the machine's memory.
@@ -35,14 +34,12 @@ pub(crate) fn memory_limit() -> Option<u64> {
 }
 
 /// How many descriptors the process may have.
-#[doc(hidden)]
 pub fn descriptor_limit() -> usize {
     let limit = getrlimit(Resource::Nofile).current;
     limit.map_or(usize::MAX, |limit| limit.try_into().unwrap_or(usize::MAX))
 }
 
 /// How many files may be open and mapped at a time: they leave half of the descriptors and maps to others.
-#[doc(hidden)]
 pub fn mapped_files_limit() -> usize {
     static MAPS: LazyLock<u64> = LazyLock::new(|| {
         let text = use_linux().then(|| std::fs::read_to_string("/proc/sys/vm/max_map_count"));

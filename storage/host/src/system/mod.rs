@@ -16,7 +16,6 @@ pub(crate) use files::{reserve, sync};
 pub(crate) use limits::memory_limit;
 pub use limits::{GIVEN_MEMORY, descriptor_limit, mapped_files_limit};
 pub use lock::{try_lock, unlock};
-#[doc(hidden)]
 pub use memory::file_in_memory;
 pub use memory::{
     ALLOCATOR_OPTIONS, is_access_fault, large_pages_advice, page_size, populate_advice,
@@ -30,9 +29,7 @@ pub use process::{continue_when_parent_ends, raise_open_file_limit};
 #[cfg(feature = "tokio")]
 pub(crate) use process::{send_queue_bytes, set_socket_buffer};
 pub use process_stats::ProcessStats;
-#[doc(hidden)]
 pub use process_stats::ProcessWork;
-#[doc(hidden)]
 pub use sendfile::{MIN_SENDFILE_BYTES, SENDFILE_MARGIN_BYTES, detach_page, load_pages};
 #[cfg(feature = "tokio")]
 pub(crate) use sendfile::{prepare_sendfile, send_before_more, sendfile};

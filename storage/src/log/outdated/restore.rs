@@ -89,7 +89,6 @@ impl Log {
     /// # Errors
     /// When a file cannot be read or written. The outdated log stays then, or the log is offline and has its old
     /// segments at the next start.
-    #[doc(hidden)]
     pub fn restore_outdated_log(&self, now_ms: i64) -> Result<(), StorageError> {
         if self.outdated_log().is_none() {
             return Ok(());

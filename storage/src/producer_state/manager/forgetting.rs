@@ -25,7 +25,7 @@ enum Removal {
 impl ProducerStateManager {
     /// Forgets producers without an open transaction whose last batch is `producer.id.expiration.ms`
     /// old. Gives how many there were.
-    pub fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) -> usize {
+    pub(crate) fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) -> usize {
         self.verifications.remove_expired(now_ms, expiration_ms);
         let has_expired = |entry: &ProducerStateEntry| is_expired(entry, now_ms, expiration_ms);
         let expiry = Expiry {

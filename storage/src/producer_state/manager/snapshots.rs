@@ -63,7 +63,7 @@ impl ProducerStateManager {
     }
 
     /// Takes note that a snapshot at the end is on disk.
-    pub fn on_snapshot_taken(&mut self) {
+    pub(crate) fn on_snapshot_taken(&mut self) {
         self.last_snapshot_offset = self.map_end_offset;
     }
 }

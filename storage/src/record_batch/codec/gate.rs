@@ -12,12 +12,10 @@ use parking_lot::{Condvar, Mutex};
 
 /// An [`inflating_cost`](crate::record_batch::inflating_cost) above this may take more than some milliseconds, and
 /// does not belong on a thread that serves other connections.
-#[doc(hidden)]
 pub const EXPENSIVE_COST: usize = 16 << 20;
 
 /// An [`inflating_cost`](crate::record_batch::inflating_cost) above this may take seconds. Recompressing a batch of a
 /// producer with its default settings costs less.
-#[doc(hidden)]
 pub const EXTREME_COST: usize = 32 * EXPENSIVE_COST;
 
 /// A decoder up to this size is not counted.
@@ -34,14 +32,12 @@ thread_local! {
 /// Limits the memory of all large decompressors in the process to about `max_bytes`; further ones wait. The limit is
 /// split evenly among the queues for quick, expensive and slow work, each of which may exceed its share by one
 /// decompressor.
-#[doc(hidden)]
 pub fn limit_decoders(max_bytes: usize) {
     GATE.state.lock().limit = max_bytes.div_ceil(LANES).max(1);
     GATE.changed.notify_all();
 }
 
 /// The memory that the large decompressors of this process take now.
-#[doc(hidden)]
 pub fn decoder_memory() -> usize {
     GATE.state
         .lock()
@@ -52,7 +48,6 @@ pub fn decoder_memory() -> usize {
 }
 
 /// How many decompressors of this process have had to wait for memory so far.
-#[doc(hidden)]
 pub fn decoder_waits() -> u64 {
     GATE.state.lock().waits
 }

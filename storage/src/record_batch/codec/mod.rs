@@ -93,13 +93,13 @@ pub struct CompressionCodec {
 
 impl CompressionCodec {
     /// Levels of `compression.gzip.level`; -1 is the default.
-    pub const GZIP_LEVELS: std::ops::RangeInclusive<i32> = 1..=9;
+    pub(crate) const GZIP_LEVELS: std::ops::RangeInclusive<i32> = 1..=9;
     /// Levels of `compression.lz4.level`.
-    pub const LZ4_LEVELS: std::ops::RangeInclusive<i32> = 1..=17;
+    pub(crate) const LZ4_LEVELS: std::ops::RangeInclusive<i32> = 1..=17;
     /// Kafka's default level of lz4, which stands for the fast compressor.
-    pub const LZ4_DEFAULT_LEVEL: i32 = 9;
+    pub(crate) const LZ4_DEFAULT_LEVEL: i32 = 9;
     /// Kafka's default level of zstd.
-    pub const ZSTD_DEFAULT_LEVEL: i32 = 3;
+    pub(crate) const ZSTD_DEFAULT_LEVEL: i32 = 3;
 }
 
 impl From<Compression> for CompressionCodec {
@@ -141,7 +141,6 @@ impl Default for DecompressLimits {
 static DECODER_STARTS: AtomicU64 = AtomicU64::new(0);
 
 /// How many payloads this process has begun to decompress so far.
-#[doc(hidden)]
 pub fn decoder_starts() -> u64 {
     DECODER_STARTS.load(Ordering::Relaxed)
 }

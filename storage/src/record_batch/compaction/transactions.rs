@@ -31,7 +31,7 @@ impl TransactionFilter {
     }
 
     /// Adds aborted transactions, before the walk gets to the first of them.
-    pub fn add_aborted(&mut self, aborted: impl IntoIterator<Item = AbortedTxn>) {
+    pub(crate) fn add_aborted(&mut self, aborted: impl IntoIterator<Item = AbortedTxn>) {
         self.ahead.extend(aborted.into_iter().map(|txn| {
             Reverse((
                 txn.first_offset,
@@ -46,7 +46,7 @@ impl TransactionFilter {
     /// the markers, since the last call. They must stay in the transaction index of the segment with
     /// the marker, since a reader may still see a batch in an older copy of a segment; all others of
     /// the segments walked over must go from it.
-    pub fn take_retained(&mut self) -> Vec<AbortedTxn> {
+    pub(crate) fn take_retained(&mut self) -> Vec<AbortedTxn> {
         std::mem::take(&mut self.retained)
     }
 

@@ -76,7 +76,6 @@ impl LogConfig {
     }
 
     /// Refuses settings that contradict each other: a minimum compaction lag above the maximum.
-    #[doc(hidden)]
     pub fn check_conflicts(&self) -> Result<(), ConfigError> {
         if self.min_compaction_lag_ms > self.max_compaction_lag_ms {
             return Err(ConfigError::Conflict(format!(

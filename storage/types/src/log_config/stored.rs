@@ -32,7 +32,6 @@ fn safest(key: &str) -> Option<&'static str> {
 
 impl TopicConfigKey {
     /// The value in effect when `text` is stored for this key; `None` if it counts as not set.
-    #[doc(hidden)]
     pub fn stored(&self, text: &str) -> Option<ConfigValue> {
         (self.parse(text).ok())
             .or_else(|| self.parse(safest(self.name)?).ok())
@@ -68,7 +67,6 @@ impl LogConfig {
     ///
     /// Unknown keys are ignored, and keys are not checked against each other. If the minimum compaction lag is above
     /// the maximum, the minimum holds.
-    #[doc(hidden)]
     pub fn from_stored(
         defaults: &BTreeMap<&'static str, String>,
         own: &BTreeMap<String, String>,
@@ -85,7 +83,6 @@ impl LogConfig {
 
     /// Judges a request that changes a topic's own settings from `before` to `after`. Only what it changes can be
     /// refused, so that no stored value keeps other keys from being altered.
-    #[doc(hidden)]
     pub fn check_change(
         defaults: &BTreeMap<&'static str, String>,
         before: &BTreeMap<String, String>,

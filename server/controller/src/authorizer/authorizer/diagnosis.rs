@@ -13,7 +13,6 @@ use crate::authorizer::rule::{Question, Rule};
 
 impl Authorizer {
     /// Removes from `report` what this client may not describe. Nothing is logged.
-    #[doc(hidden)]
     pub fn restrict(&self, ctx: &RequestContext, report: &mut Report, query: &Query) {
         let Some(enabled) = &self.0 else { return };
         let may_describe = |resource: diagnosis::Resource<'_>| {
@@ -48,7 +47,6 @@ impl Authorizer {
     }
 
     /// Whether this client may learn what the records of `topic` are like. Nothing is logged.
-    #[doc(hidden)]
     pub fn may_read(&self, ctx: &RequestContext, topic: &str) -> bool {
         self.0.as_ref().is_none_or(|enabled| {
             enabled.allows(
@@ -61,7 +59,6 @@ impl Authorizer {
     }
 
     /// Whether the present ACLs would lead to a recorded denial again.
-    #[doc(hidden)]
     pub fn still_denies(&self, client: &Client, denial: &Denial, about: &About) -> bool {
         let resource = (about.topic.as_deref().map(Resource::Topic))
             .or(about.group.as_deref().map(Resource::Group))

@@ -61,7 +61,7 @@ impl LogEpochs {
     }
 
     /// The length of what [`Self::encode`] returns.
-    pub fn encoded_len(&self) -> usize {
+    pub(crate) fn encoded_len(&self) -> usize {
         self.0.len() * ENTRY_BYTES
     }
 
@@ -102,7 +102,7 @@ impl LogEpochs {
 
     /// The first offset at which this log may have another record than the log of an `earlier` leader had. A clean
     /// election keeps all committed records, so that offset is then not below the earlier leader's high watermark.
-    pub fn divergence_from(&self, earlier: &Self) -> i64 {
+    pub(crate) fn divergence_from(&self, earlier: &Self) -> i64 {
         let is_common = |entry: &&EpochStart| {
             let found = self.0.binary_search_by_key(&entry.epoch, |it| it.epoch);
             found.is_ok()
@@ -119,7 +119,7 @@ impl LogEpochs {
     /// How far the leader of `epoch` can have read in this log if it did not report its later epochs. A reassignment
     /// raises the epoch by one and may keep the leader, so each directly following epoch may be that leader's too. The
     /// current epoch is not, since its leader reports it.
-    pub fn reach_of(&self, epoch: i32) -> i64 {
+    pub(crate) fn reach_of(&self, epoch: i32) -> i64 {
         let mut reached = epoch.max(self.0[0].epoch);
         for entry in &self.0[..self.0.len() - 1] {
             if entry.epoch - 1 == reached {

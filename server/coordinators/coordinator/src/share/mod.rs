@@ -17,7 +17,8 @@ pub use partition::{
 };
 pub use persister::{Call, Failure, Persister};
 pub use sessions::{FINAL_EPOCH, INITIAL_EPOCH, Member, SessionPartition, Sessions};
+pub(crate) use stored::MAX_STATE_BATCHES;
 pub use stored::{
-    DeliveryState, MAX_STATE_BATCHES, SharePartitionKey, StateBatch, StateSummary, StoredState,
-    TopicIdPartition, UNKNOWN_OFFSET,
+    DeliveryState, SharePartitionKey, StateBatch, StateSummary, StoredState, TopicIdPartition,
+    UNKNOWN_OFFSET,
 };

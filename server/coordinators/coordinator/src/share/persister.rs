@@ -17,8 +17,7 @@ pub struct Failure {
 
 impl Failure {
     /// The start of the message of a coordinator whose [state is full](Self::is_state_full).
-    #[doc(hidden)]
-    pub const NEEDS_ROOM: &str = "InitializeShareGroupState";
+    pub(crate) const NEEDS_ROOM: &str = "InitializeShareGroupState";
 
     pub fn new(error: ResponseError, message: impl Into<String>) -> Self {
         let message = message.into();
@@ -27,7 +26,6 @@ impl Failure {
 
     /// Whether the share coordinator has refused a new share partition for lack of memory, and so has stored nothing.
     /// Kafka's protocol has no code for that. It shows in the message, which begins with the request that needs room.
-    #[doc(hidden)]
     pub fn is_state_full(&self) -> bool {
         self.error == ResponseError::CoordinatorNotAvailable
             && self.message.starts_with(Self::NEEDS_ROOM)

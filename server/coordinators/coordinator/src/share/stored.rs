@@ -8,7 +8,7 @@ use uuid::Uuid;
 pub const UNKNOWN_OFFSET: i64 = -1;
 
 /// The maximum number of state batches in a write or a state. Their snapshot fits into a record batch of 1 MiB.
-pub const MAX_STATE_BATCHES: usize = 50_000;
+pub(crate) const MAX_STATE_BATCHES: usize = 50_000;
 
 /// A topic's id and a partition's index.
 pub type TopicIdPartition = (Uuid, i32);

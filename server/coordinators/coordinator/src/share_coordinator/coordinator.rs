@@ -100,7 +100,6 @@ impl ShareCoordinator {
     }
 
     /// Charges the coordinator's state to `budget`. Call this before `on_start`.
-    #[doc(hidden)]
     pub fn set_budget(&self, budget: &StateBudget) {
         self.shards.set_budget(budget);
     }

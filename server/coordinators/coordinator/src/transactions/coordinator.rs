@@ -95,13 +95,11 @@ impl TransactionCoordinator {
     }
 
     /// Takes a change of `transaction.partition.verification.enable`.
-    #[doc(hidden)]
     pub fn set_verification_enabled(&self, is_enabled: bool) {
         self.verification.set(is_enabled);
     }
 
     /// Charges the coordinator's state to `budget`. Call this before `on_start`.
-    #[doc(hidden)]
     pub fn set_budget(&self, budget: &StateBudget) {
         self.shards.set_budget(budget);
         let default = budget.account.memory.limit / 3;
@@ -188,7 +186,6 @@ impl TransactionCoordinator {
 
     /// For each partition, whether it is in the producer's ongoing transaction. Also refuses a partition whose leader
     /// has an earlier transaction of the producer open.
-    #[doc(hidden)]
     pub fn verify_positions(
         &self,
         transactional_id: &str,
@@ -203,7 +200,6 @@ impl TransactionCoordinator {
     ///
     /// # Errors
     /// One that clients retry, if such a transaction has ended. Its marker is then on its way again.
-    #[doc(hidden)]
     pub fn check_inherited(
         &self,
         transactional_id: &str,
@@ -239,7 +235,6 @@ impl TransactionCoordinator {
     }
 
     /// Begins to abort the ongoing transaction of an id, as its timeout does.
-    #[doc(hidden)]
     pub fn time_out(&self, transactional_id: &str) -> Result<(), ResponseError> {
         self.shard(transactional_id)?
             .run(|state, now| ((), state.time_out(transactional_id, now)))
@@ -262,7 +257,6 @@ impl TransactionCoordinator {
     }
 
     /// At most `limit` ids of the loaded partitions of which a transaction has timed out within `kept_ms`.
-    #[doc(hidden)]
     pub fn timed_out(&self, kept_ms: u64, limit: usize) -> Vec<TimedOutTransaction> {
         let now_ms = highwater_host::clock::now_ms();
         let shards = self.shards.shards().into_iter();

@@ -23,7 +23,6 @@ pub struct TxnMarker {
 }
 
 /// A partition that gets a marker.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MarkerTarget {
     pub partition: TopicPartition,
@@ -32,7 +31,6 @@ pub struct MarkerTarget {
 }
 
 /// The transaction that a marker has ended, if there was one and the leader tells.
-#[doc(hidden)]
 pub type MarkerResult = Result<Option<TxnOutcome>, ResponseError>;
 
 /// Sends markers to the leaders of partitions.
@@ -47,7 +45,6 @@ pub trait MarkerSender: Send + Sync + 'static {
     ) -> Vec<BoxFuture<'static, MarkerResult>>;
 
     /// Has the leader, if there is one, write the marker of an earlier transaction again if it has lost it.
-    #[doc(hidden)]
     fn repeat(
         &self,
         producer_id: i64,

@@ -20,15 +20,12 @@ mod state;
 
 pub use actions::ProducerIdSource;
 pub use coordinator::{TransactionCoordinator, TransactionMetrics, coordinator_of};
-#[doc(hidden)]
 pub use markers::{MarkerResult, MarkerTarget};
 pub use markers::{MarkerSender, TxnMarker};
 pub use metadata::{
     EPOCH_PER_TRANSACTION, ProducerIdAndEpoch, TransactionMetadata, TransactionState,
 };
-#[doc(hidden)]
 pub use outcome::{TxnIdentity, TxnOutcome};
-#[doc(hidden)]
 pub use state::TxnPosition;
 
 pub use crate::Answer;

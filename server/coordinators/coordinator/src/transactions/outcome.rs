@@ -6,7 +6,6 @@ use highwater_storage::LeaderEpoch;
 /// Tells a transaction from all others of its producer in a partition. The producer epoch does not in version 1 of the
 /// protocol, and an offset is used again after a truncation or in a topic that was created again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct TxnIdentity {
     pub topic_id: [u8; 16],
     pub first_offset: i64,
@@ -34,7 +33,6 @@ impl TxnIdentity {
 
 /// A transaction that a marker has ended in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct TxnOutcome {
     pub identity: TxnIdentity,
     pub is_commit: bool,

@@ -5,7 +5,6 @@ use kafka_protocol::ResponseError;
 use super::GroupCoordinator;
 use crate::state::GroupView;
 
-#[doc(hidden)]
 impl GroupCoordinator {
     /// A group of any type; `None` if there is none of this id.
     pub fn view(&self, group_id: &str) -> Result<Option<GroupView>, ResponseError> {

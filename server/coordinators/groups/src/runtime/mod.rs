@@ -78,7 +78,6 @@ impl GroupCoordinator {
     }
 
     /// Charges the coordinator's state to `budget`. Call this before `on_start`.
-    #[doc(hidden)]
     pub fn set_budget(&self, budget: &StateBudget) {
         self.shards.set_budget(budget);
     }
@@ -113,14 +112,8 @@ impl GroupCoordinator {
         self.shards.on_elected(partition, leader_epoch);
     }
 
-    /// Unloads a partition that this broker no longer leads. Parked requests fail, so their clients find the new
-    /// leader.
-    pub fn on_resigned(&self, partition: i32) {
-        self.shards.on_resigned(partition);
-    }
-
     /// Deletes the committed offsets of deleted topics. `topics` has the name and id of each.
-    pub fn on_topics_deleted(&self, topics: &[(Arc<str>, Uuid)]) {
+    pub(crate) fn on_topics_deleted(&self, topics: &[(Arc<str>, Uuid)]) {
         for shard in self.shards.shards() {
             // A shard that is still loading misses this. Its stale offsets are recognised by topic id when they are
             // fetched.
@@ -348,7 +341,6 @@ impl GroupCoordinator {
     }
 
     /// Each group of the partitions that are loaded, with the number of its members.
-    #[doc(hidden)]
     pub fn member_counts(&self) -> Vec<(GroupId, usize)> {
         let of_shard = |groups: &GroupShard| {
             let ids = groups.list().map(|group| group.group_id);

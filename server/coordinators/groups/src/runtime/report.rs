@@ -14,7 +14,6 @@ use crate::state::{Details, Effects};
 const MAX_ITEMS: usize = 10_000;
 const MAX_GROUPS_OF_SHARD: usize = 500;
 
-#[doc(hidden)]
 impl GroupCoordinator {
     /// As many of the groups in use as fit, beginning with that of `query`. Partitions that are still loading have none.
     pub fn report(&self, query: &Query) -> Vec<GroupReport> {

@@ -30,7 +30,6 @@ const ROUND_TIMEOUT: Duration = Duration::from_secs(25);
 /// The result of each partition that a call was made for.
 type Results = BTreeMap<TopicIdPartition, Result<(), Failure>>;
 
-#[doc(hidden)]
 impl GroupCoordinator {
     /// Enables share groups, whose state `persister` stores. Only the first call has an effect.
     pub fn set_share_persister(&self, persister: Arc<dyn Persister>) {

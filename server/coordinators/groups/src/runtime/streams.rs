@@ -13,7 +13,6 @@ use crate::state::{
     GroupReply, Refusal, StreamsGroupDescription, StreamsHeartbeat, StreamsReply, too_large,
 };
 
-#[doc(hidden)]
 impl GroupCoordinator {
     /// Sets `group.streams.*`, at startup and on a dynamic configuration change.
     pub fn set_streams_config(&self, config: StreamsConfig) {

@@ -231,7 +231,7 @@ async fn requests_for_partitions_led_elsewhere_are_sent_away() {
     coordinator.on_elected(partition, 3);
     assert_eq!(ready(coordinator.join(join_request("g", ""))).error, None);
     let parked = coordinator.join(join_request("g", ""));
-    coordinator.on_resigned(partition);
+    coordinator.shards.on_resigned(partition);
     assert_eq!(
         wait(parked).await.error,
         Some(ResponseError::NotCoordinator)

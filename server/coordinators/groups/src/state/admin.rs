@@ -102,7 +102,7 @@ impl GroupShard {
     }
 
     /// The type of a group, if there is one of this id.
-    pub fn group_type(&self, group_id: &str) -> Option<GroupType> {
+    pub(crate) fn group_type(&self, group_id: &str) -> Option<GroupType> {
         Some(match self.shown(group_id)? {
             Shown::Classic(_) => GroupType::Classic,
             Shown::Consumer(_) => GroupType::Consumer,
@@ -112,14 +112,14 @@ impl GroupShard {
     }
 
     /// DescribeGroups; `None` if there is no classic group of this id.
-    pub fn describe(&self, group_id: &str) -> Option<GroupDescription> {
+    pub(crate) fn describe(&self, group_id: &str) -> Option<GroupDescription> {
         match self.shown(group_id)? {
             Shown::Classic(group) => Some(group.describe()),
             Shown::Consumer(_) | Shown::Share(_) | Shown::Streams(_) => None,
         }
     }
 
-    pub fn describe_consumer_group(
+    pub(crate) fn describe_consumer_group(
         &self,
         group_id: &str,
     ) -> Result<ConsumerGroupDescription, Refusal> {
@@ -151,7 +151,7 @@ impl GroupShard {
     }
 
     /// ListGroups, in the order of the ids.
-    pub fn list(&self) -> impl Iterator<Item = ListedGroup> {
+    pub(crate) fn list(&self) -> impl Iterator<Item = ListedGroup> {
         let classic = self.groups.keys().chain(self.outgoing.keys());
         let others = self.committed.keys().chain(self.shares.committed.keys());
         let group_ids = BTreeSet::from_iter(classic.chain(others));
@@ -198,7 +198,7 @@ impl GroupShard {
     }
 
     /// Deletes groups without members. An `Ok` result is final only once the reply to `token` reports success.
-    pub fn delete_groups(
+    pub(crate) fn delete_groups(
         &mut self,
         group_ids: &[GroupId],
         token: ReplyToken,

@@ -10,7 +10,7 @@ use highwater_replication::cluster::image::{ConfigResource, GROUP_VERSION_FEATUR
 use crate::ids::GroupId;
 
 /// The latest [`Cluster`], shared by all shards. An operation reads it once.
-pub type SharedCluster = Arc<ArcSwap<Cluster>>;
+pub(crate) type SharedCluster = Arc<ArcSwap<Cluster>>;
 
 /// A snapshot of the cluster metadata and settings that groups depend on.
 #[derive(Clone, Debug)]

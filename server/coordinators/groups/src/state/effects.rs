@@ -46,7 +46,7 @@ pub struct Changed {
 
 /// The replies, appends and actions that an operation asks its caller to carry out.
 #[derive(Debug, Default)]
-pub struct Effects {
+pub(crate) struct Effects {
     /// Requests that are answered now.
     pub replies: Vec<(ReplyToken, GroupReply)>,
     /// Batches to append, in order.

@@ -47,7 +47,7 @@ pub struct JoinRequest {
 
 impl GroupShard {
     /// Handles JoinGroup. The reply to `token` is usually sent when the join phase ends.
-    pub fn join(&mut self, request: JoinRequest, token: ReplyToken, now: Now) -> Effects {
+    pub(crate) fn join(&mut self, request: JoinRequest, token: ReplyToken, now: Now) -> Effects {
         let mut effects = Effects::default();
         let group_id = request.group_id.clone();
         let protocols = request.protocols.iter();

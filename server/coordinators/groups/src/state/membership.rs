@@ -25,7 +25,7 @@ pub struct LeavingMember {
 
 impl GroupShard {
     /// Handles a member's Heartbeat request.
-    pub fn heartbeat(
+    pub(crate) fn heartbeat(
         &mut self,
         group_id: &str,
         member_id: &str,
@@ -48,7 +48,7 @@ impl GroupShard {
 
     /// LeaveGroup. The results are in the order of `members`. An `Ok` result is final only once the reply to `token`
     /// reports success.
-    pub fn leave(
+    pub(crate) fn leave(
         &mut self,
         group_id: &str,
         members: &[LeavingMember],

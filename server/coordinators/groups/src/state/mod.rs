@@ -44,15 +44,16 @@ mod units;
 mod tests;
 
 pub use admin::{GroupDescription, ListedGroup, MemberDescription};
-pub use cluster::{Cluster, SharedCluster};
+pub use cluster::Cluster;
+pub(crate) use cluster::SharedCluster;
 pub use consumer::{
     ConsumerGroupDescription, ConsumerGroupState, ConsumerHeartbeat, ConsumerMemberDescription,
     DescribedPartitions, HeartbeatReply, Refusal, RegexMatches, RegexSearch, VisibleTopics,
 };
-#[doc(hidden)]
 pub use control::{GroupView, MemberView};
 pub(crate) use details::Details;
-pub use effects::{Action, AfterAppend, Append, Effects};
+pub(crate) use effects::Effects;
+pub use effects::{Action, AfterAppend, Append};
 pub use group::{CommittedOffset, Group, GroupState, TopicOffsets};
 pub use join::JoinRequest;
 pub use member::{Member, MemberProtocol};
@@ -61,19 +62,19 @@ pub(crate) use memory::too_large;
 pub use offsets::{CommitRequest, OffsetToCommit};
 pub use producer::{TransactionMarker, TransactionalBatch, TransactionalProducer};
 pub use replay::ReplayedRecord;
-pub use replies::{CommitOutcome, GroupReply, JoinMember, JoinReply, ReplyToken, SyncReply};
-pub use shard::GroupShard;
+pub(crate) use replies::ReplyToken;
+pub use replies::{CommitOutcome, GroupReply, JoinMember, JoinReply, SyncReply};
+pub(crate) use shard::GroupShard;
 pub(crate) use share::{Call, Intent, Outcome, Round, ShareCommon};
 pub(crate) use streams::StreamsCommon;
-#[doc(hidden)]
 pub use streams::{
-    CopartitionGroup, EndpointPartitions, MAX_LISTED_TASKS, MAX_SUBTOPOLOGY_ID_BYTES,
-    ReportedOffsets, StreamsGroupDescription, StreamsHeartbeat, StreamsMemberDescription,
-    StreamsReply, StreamsStatus, Subtopology, SubtopologyId, TaskId, TaskOffsets, Tasks, TopicInfo,
-    Topology, by_subtopology,
+    CopartitionGroup, EndpointPartitions, MAX_SUBTOPOLOGY_ID_BYTES, ReportedOffsets,
+    StreamsGroupDescription, StreamsHeartbeat, StreamsMemberDescription, StreamsReply,
+    StreamsStatus, Subtopology, SubtopologyId, TaskId, TaskOffsets, Tasks, TopicInfo, Topology,
+    by_subtopology,
 };
 pub use sync::SyncRequest;
-pub use timers::{Now, TimerKey};
+pub use timers::Now;
+pub(crate) use timers::TimerKey;
 
-#[doc(hidden)]
 pub use crate::records::streams::{Endpoint, StreamThread, TasksByRole};

@@ -52,7 +52,7 @@ pub struct OffsetToCommit {
 
 impl GroupShard {
     /// OffsetCommit. An `Ok` result is final only once the reply to `token` reports success.
-    pub fn commit_offsets(
+    pub(crate) fn commit_offsets(
         &mut self,
         request: &CommitRequest,
         token: ReplyToken,
@@ -107,7 +107,7 @@ impl GroupShard {
     }
 
     /// Whether the sender of an OffsetFetch may read: a member of a consumer group must have its committed epoch.
-    pub fn validate_offset_fetch(
+    pub(crate) fn validate_offset_fetch(
         &self,
         group_id: &str,
         member_id: Option<&str>,
@@ -171,7 +171,7 @@ impl GroupShard {
 
     /// Deletes offsets of partitions that exist. An `Ok` result is final only once the reply to `token` reports
     /// success.
-    pub fn delete_offsets(
+    pub(crate) fn delete_offsets(
         &mut self,
         group_id: &str,
         partitions: &[(Arc<str>, i32)],
@@ -206,7 +206,7 @@ impl GroupShard {
     }
 
     /// Drops what groups committed for topics that were deleted. An offset of a later topic with the same name stays.
-    pub fn on_topics_deleted(&mut self, topics: &[(Arc<str>, Uuid)]) -> Effects {
+    pub(crate) fn on_topics_deleted(&mut self, topics: &[(Arc<str>, Uuid)]) -> Effects {
         let mut effects = Effects::default();
         effects.apply(self.tombstones_of_topics(topics), None);
         effects

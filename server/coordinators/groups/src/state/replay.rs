@@ -60,7 +60,7 @@ impl GroupShard {
     }
 
     /// Applies one record of the log, in order.
-    pub fn replay(&mut self, offset: i64, record: ReplayedRecord, now: Now) {
+    pub(crate) fn replay(&mut self, offset: i64, record: ReplayedRecord, now: Now) {
         match record {
             ReplayedRecord::Transactional {
                 producer_id,
@@ -108,7 +108,7 @@ impl GroupShard {
     }
 
     /// Finishes loading: restarts the members' sessions and schedules offset expiry.
-    pub fn on_loaded(&mut self, now: Now) -> Effects {
+    pub(crate) fn on_loaded(&mut self, now: Now) -> Effects {
         self.loaded_at_ms = now.monotonic_ms;
         let mut effects = Effects::default();
         for group in self.groups.values_mut() {

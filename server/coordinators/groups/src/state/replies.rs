@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-pub use highwater_coordinator::ReplyToken;
+pub(crate) use highwater_coordinator::ReplyToken;
 use kafka_protocol::ResponseError;
 
 use super::consumer::{HeartbeatReply, Refusal};

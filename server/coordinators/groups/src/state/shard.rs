@@ -24,7 +24,7 @@ use crate::records::GroupRecord;
 
 /// All groups of one `__consumer_offsets` partition. See [`state`](super).
 #[derive(Debug)]
-pub struct GroupShard {
+pub(crate) struct GroupShard {
     pub(super) config: Arc<GroupConfig>,
     pub(super) cluster: SharedCluster,
     /// The classic groups. The offsets of all other groups are stored here too, as simple groups.
@@ -56,7 +56,7 @@ pub struct GroupShard {
 impl GroupShard {
     /// A shard without groups, to be filled by [`GroupShard::replay`]. `cluster` has the topics and settings that
     /// consumer groups need.
-    pub fn new(config: Arc<GroupConfig>, cluster: SharedCluster) -> Self {
+    pub(crate) fn new(config: Arc<GroupConfig>, cluster: SharedCluster) -> Self {
         GroupShard {
             config,
             cluster,
@@ -81,12 +81,13 @@ impl GroupShard {
     }
 
     /// The classic groups, in no order. The offsets of a consumer group are a simple group among them.
-    pub fn groups(&self) -> impl Iterator<Item = &Group> {
+    #[cfg(test)]
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &Group> {
         self.groups.values()
     }
 
     /// One of [`groups`](Self::groups).
-    pub fn group(&self, group_id: &str) -> Option<&Group> {
+    pub(crate) fn group(&self, group_id: &str) -> Option<&Group> {
         self.groups.get(group_id)
     }
 
@@ -97,7 +98,7 @@ impl GroupShard {
     }
 
     /// When [`GroupShard::on_time`] is to be called next, on the monotonic clock.
-    pub fn next_deadline_ms(&self) -> Option<i64> {
+    pub(crate) fn next_deadline_ms(&self) -> Option<i64> {
         self.timers.next_deadline_ms()
     }
 
@@ -122,7 +123,7 @@ impl GroupShard {
     }
 
     /// Runs every timer that is due. A timer that is set during this call waits for the next call.
-    pub fn on_time(&mut self, now: Now) -> Effects {
+    pub(crate) fn on_time(&mut self, now: Now) -> Effects {
         let mut effects = Effects::default();
         let mut members = BTreeMap::<_, Vec<_>>::new();
         self.timers.begin_pass(now.monotonic_ms);
@@ -150,7 +151,7 @@ impl GroupShard {
     }
 
     /// Handles the result of an append: the base offset of the committed batch, or the error it failed with.
-    pub fn on_appended(
+    pub(crate) fn on_appended(
         &mut self,
         Append { records, then }: Append,
         result: Result<i64, ResponseError>,
@@ -220,7 +221,7 @@ impl GroupShard {
     }
 
     /// Answers every parked request with NOT_COORDINATOR: the partition is no longer led here.
-    pub fn unload(mut self) -> Effects {
+    pub(crate) fn unload(mut self) -> Effects {
         let mut effects = Effects::default();
         for group in self.groups.values_mut() {
             group.answer_all(&mut effects, ResponseError::NotCoordinator);

@@ -33,7 +33,7 @@ pub struct SyncRequest {
 
 impl GroupShard {
     /// Handles SyncGroup. The reply to `token` is usually sent when the leader's assignment is committed.
-    pub fn sync(&mut self, request: SyncRequest, token: ReplyToken, now: Now) -> Effects {
+    pub(crate) fn sync(&mut self, request: SyncRequest, token: ReplyToken, now: Now) -> Effects {
         let mut effects = Effects::default();
         let group_id = request.group_id.clone();
         if self.is_consumer_group(&group_id) {

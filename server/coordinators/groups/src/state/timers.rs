@@ -36,7 +36,7 @@ pub(super) fn on_grid_before(deadline_ms: i64, now_ms: i64) -> i64 {
 
 /// Identifies a timer by the event that it fires.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum TimerKey {
+pub(crate) enum TimerKey {
     /// A member, or a member id that was handed out and not used yet, was silent for its session timeout.
     Heartbeat { group: GroupId, member: MemberId },
     /// The join phase of a rebalance ends.

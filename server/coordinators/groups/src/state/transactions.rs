@@ -14,7 +14,7 @@ use crate::records::GroupRecord;
 
 impl GroupShard {
     /// Commits offsets in a transaction. An `Ok` result is final only once the reply to `token` reports success.
-    pub fn commit_transactional_offsets(
+    pub(crate) fn commit_transactional_offsets(
         &mut self,
         request: &CommitRequest,
         producer: TransactionalProducer,
@@ -45,7 +45,7 @@ impl GroupShard {
 
     /// Appends a transaction marker, regardless of the state of the groups. The transaction's offsets take effect or
     /// are discarded when the marker is committed.
-    pub fn write_marker(&self, marker: TransactionMarker, token: ReplyToken) -> Effects {
+    pub(crate) fn write_marker(&self, marker: TransactionMarker, token: ReplyToken) -> Effects {
         let mut effects = Effects::default();
         let then = AfterAppend::Transactional {
             token,
@@ -56,7 +56,7 @@ impl GroupShard {
     }
 
     /// The topics and partitions for which a transaction may still change the group's offset.
-    pub fn unstable_partitions(&self, group_id: &str) -> BTreeSet<(&str, i32)> {
+    pub(crate) fn unstable_partitions(&self, group_id: &str) -> BTreeSet<(&str, i32)> {
         partitions_of(self.pending.transactional(group_id))
     }
 

@@ -42,6 +42,6 @@ mod refusal;
 pub use context::RequestContext;
 pub use highwater_error_code as error_code;
 pub use highwater_network::context;
-pub use highwater_wire::{API_KEYS, reply, request_shape};
+pub use highwater_wire::{reply, request_shape};
 pub use registry::{api, api_name, apis};
 pub use reply::{CloseReason, Reply, ResponseBody, ResponseWriter};

@@ -178,8 +178,9 @@ macro_rules! api_table {
     };
 }
 pub(crate) use api_table;
+pub(crate) use highwater_wire::DecodeError;
+pub use highwater_wire::Dispatched;
 pub(crate) use highwater_wire::decode;
-pub use highwater_wire::{DecodeError, Dispatched};
 
 /// The first number of a list that is not empty.
 pub(crate) const fn first(numbers: &[i16]) -> i16 {

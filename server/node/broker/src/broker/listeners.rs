@@ -41,13 +41,11 @@ impl BoundListeners {
     }
 
     /// The listeners, with the addresses that they are bound to.
-    #[doc(hidden)]
     pub fn all(&self) -> &[Arc<highwater_network::Listener>] {
         self.server.listeners()
     }
 
     /// Has requests go to the handler that `wrap` puts in front of the broker.
-    #[doc(hidden)]
     pub fn through<H: RequestHandler>(
         mut self,
         wrap: impl Fn(Arc<Broker>) -> H + Send + Sync + 'static,

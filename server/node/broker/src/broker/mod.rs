@@ -17,10 +17,8 @@ mod start_error;
 mod state_change;
 mod wiring;
 
-#[doc(hidden)]
 pub use initial_topics::{NotCreated, create_topics};
 pub use listeners::BoundListeners;
-#[doc(hidden)]
 pub use own_client::OwnClient;
 pub use partition_leader::{NoResponse, PartitionLeader, leader_of};
 pub use running::RunningBroker;

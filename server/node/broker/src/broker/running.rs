@@ -42,7 +42,6 @@ impl RunningBroker {
     }
 
     /// Waits until the listeners that only the stored settings name are open too, or have logged why not.
-    #[doc(hidden)]
     pub async fn until_listening(&self) {
         self.server.until_listening().await;
     }
@@ -77,7 +76,6 @@ impl RunningBroker {
     }
 
     /// As [`stop`](Self::stop), but asks no controller to move what this broker leads.
-    #[doc(hidden)]
     pub async fn stop_without_handover(self) -> Result<(), StorageError> {
         let RunningBroker {
             broker,

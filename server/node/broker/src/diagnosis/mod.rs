@@ -81,7 +81,6 @@ impl<'a> Reporter<'a> {
 
 impl Broker {
     /// This broker's report on the replicas of `selection`, without regard to ACLs.
-    #[doc(hidden)]
     pub fn report_of_replicas(&self, selection: &Selection) -> Report {
         Report {
             broker: self.controller.broker_id().0,

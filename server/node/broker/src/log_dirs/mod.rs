@@ -11,16 +11,13 @@ mod separate;
 use std::io;
 use std::path::{Path, PathBuf};
 
-#[doc(hidden)]
 pub use apache_kafka::refuse_unsupported;
 use highwater_controller::metadata::{Survey, metadata_topic_partition};
 use highwater_storage::log_manager::{check_link, is_same_dir};
 use highwater_storage::{
     LogManager, LogManagerSettings, MetaProperties, StorageError, TopicId, UnusableLogDir,
 };
-#[doc(hidden)]
 pub use invented_id::{keep_cluster_id, may_replace_cluster_id, open_for_node};
-#[doc(hidden)]
 pub use lost_identity::{find_without_identity, restore_identity};
 pub use separate::read_log_directory_ids;
 

@@ -35,9 +35,7 @@ use prometheus_client::encoding::{DescriptorEncoder, text};
 use prometheus_client::registry::Registry;
 use tokio::runtime::Handle;
 
-#[doc(hidden)]
 pub use self::process::LINES_LEFT_OUT;
-#[doc(hidden)]
 pub use self::schema_registry::SchemaRegistryMetrics;
 
 use self::families::Families;

@@ -19,7 +19,6 @@ pub struct SchemaRegistryMetrics {
 
 impl Broker {
     /// From the first call on, the node's metrics include these.
-    #[doc(hidden)]
     pub fn schema_registry_metrics(&self) -> &SchemaRegistryMetrics {
         self.parts.schema_registry.get_or_init(Default::default)
     }

@@ -84,13 +84,11 @@ impl Broker {
     }
 
     /// Makes clients wait behind their fetches, and for a new leader, as long as Apache Kafka does.
-    #[doc(hidden)]
     pub fn use_kafka_timing(&self) {
         self.parts.records.timing.use_kafkas();
     }
 
     /// Omits the leaders that have just been fenced from all further Metadata responses.
-    #[doc(hidden)]
     pub fn forget_former_leaders(&self) {
         self.parts.cluster.failovers.forget_departures();
     }

@@ -22,7 +22,6 @@ pub(crate) struct MemoryPart {
 
 impl Broker {
     /// The account of the schema registry in this node's memory. Only the first call's `bound` counts.
-    #[doc(hidden)]
     pub fn schemas_account(&self, bound: Bound) -> &Account {
         let open = || Account::new(&self.parts.records.memory, bound);
         self.parts.memory.schemas.get_or_init(open)

@@ -40,7 +40,6 @@ impl Broker {
     }
 
     /// Says whether the node has yet to load its initial data. Until then its listeners refuse `highwater health`.
-    #[doc(hidden)]
     pub fn set_awaits_initial_data(&self, awaits: bool) {
         let flag = &self.parts.cluster.awaits_initial_data;
         flag.store(awaits, Ordering::Release);

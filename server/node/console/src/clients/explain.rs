@@ -8,7 +8,6 @@ use crate::Console;
 
 impl Console {
     /// The findings, the remarks and the facts about a group, each on a line that begins with a line break.
-    #[doc(hidden)]
     pub async fn explain_group(&self, group: &str, topic: Option<&str>) -> String {
         let scope = Scope {
             group: Some(group.to_owned()),

@@ -72,7 +72,6 @@ impl ControllerChannel {
     ///
     /// # Errors
     /// Those of [`call`](Self::call). After [`ChannelError::TimedOut`] the change may have taken effect.
-    #[doc(hidden)]
     pub async fn forward_change(
         &self,
         envelope: &EnvelopeRequest,

@@ -90,7 +90,6 @@ impl LocalController {
     ///
     /// # Errors
     /// When there is no response.
-    #[doc(hidden)]
     pub async fn call_as<R: Request>(
         &self,
         ctx: RequestContext,

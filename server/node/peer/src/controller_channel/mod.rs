@@ -1,7 +1,6 @@
 //! The way to the active controller, wherever it is: within this process or over its controller listener.
 
 mod change;
-#[doc(hidden)]
 pub mod envelope_tags;
 mod judged;
 mod local;
@@ -154,7 +153,6 @@ impl ControllerChannel {
     ///
     /// # Errors
     /// Those of [`call`](Self::call).
-    #[doc(hidden)]
     pub async fn call_if_judged<R: ControllerRequest>(
         &self,
         request: &R,

@@ -11,7 +11,5 @@ mod task;
 #[cfg(test)]
 mod tests;
 
-pub use state::{
-    BrokerState, Communication, HeartbeatAnswer, Lifecycle, LifecycleSettings, RegistrationTimedOut,
-};
+pub use state::{BrokerState, Communication, HeartbeatAnswer, Lifecycle, RegistrationTimedOut};
 pub use task::{BrokerLifecycle, LifecycleEnded};

@@ -2,7 +2,7 @@
 //!
 //! Times are in milliseconds of any clock that does not go back.
 
-pub use highwater_config::settings::LifecycleSettings;
+pub(crate) use highwater_config::settings::LifecycleSettings;
 
 /// The first backoff after a refused or lost request.
 const FIRST_BACKOFF_MS: i64 = 100;
@@ -117,7 +117,7 @@ impl Lifecycle {
 
     /// When something is to be done next: [`next`](Self::next), or [`check`](Self::check); `None` when nothing is
     /// before an answer comes or the broker has ended.
-    pub fn due_ms(&self) -> Option<i64> {
+    pub(crate) fn due_ms(&self) -> Option<i64> {
         let deadline = self.registration_deadline_ms();
         let due = (!self.in_flight && !self.is_over()).then_some(self.due_ms);
         [deadline, due].into_iter().flatten().min()
@@ -168,13 +168,13 @@ impl Lifecycle {
     /// The end of the session: the session timeout after the last accepted heartbeat was sent. Until then the
     /// controller cannot have fenced this broker without its knowing. After that, others may lead its partitions, so it
     /// has to go by their followers. `None` while it is fenced or not registered.
-    pub fn session_end_ms(&self) -> Option<i64> {
+    pub(crate) fn session_end_ms(&self) -> Option<i64> {
         self.last_success_ms
             .map(|sent| sent.saturating_add(self.settings.session_timeout_ms))
     }
 
     /// Whether another run took this one's place before it came to run.
-    pub fn is_superseded(&self) -> bool {
+    pub(crate) fn is_superseded(&self) -> bool {
         self.is_superseded
     }
 
@@ -195,7 +195,7 @@ impl Lifecycle {
     }
 
     /// The broker has acted on the metadata up to this offset.
-    pub fn on_metadata_offset(&mut self, offset: i64, now_ms: i64) {
+    pub(crate) fn on_metadata_offset(&mut self, offset: i64, now_ms: i64) {
         let had_seen_registration = self.has_seen_registration();
         self.metadata_offset = self.metadata_offset.max(offset);
         if self.state == BrokerState::Starting
@@ -207,7 +207,7 @@ impl Lifecycle {
     }
 
     /// The broker is ready to lead and to serve.
-    pub fn on_ready_to_unfence(&mut self, now_ms: i64) {
+    pub(crate) fn on_ready_to_unfence(&mut self, now_ms: i64) {
         if !self.ready_to_unfence {
             self.ready_to_unfence = true;
             if self.broker_epoch.is_some() {
@@ -217,7 +217,7 @@ impl Lifecycle {
     }
 
     /// There are log ends to report, which an election may be waiting for.
-    pub fn on_log_ends(&mut self, now_ms: i64) {
+    pub(crate) fn on_log_ends(&mut self, now_ms: i64) {
         self.on_change_to_report(now_ms);
     }
 
@@ -229,7 +229,7 @@ impl Lifecycle {
     }
 
     /// The broker wants to stop. One that is not running has nothing to hand over and is let go at once.
-    pub fn on_begin_controlled_shutdown(&mut self, now_ms: i64) {
+    pub(crate) fn on_begin_controlled_shutdown(&mut self, now_ms: i64) {
         match self.state {
             BrokerState::Running => {
                 self.state = BrokerState::PendingControlledShutdown;
@@ -302,7 +302,7 @@ impl Lifecycle {
 
     /// The controller knows this run no more: another process has registered under this id, or the broker was taken out
     /// of the cluster. One that has not come to run never will.
-    pub fn on_stale_epoch(&mut self, now_ms: i64) {
+    pub(crate) fn on_stale_epoch(&mut self, now_ms: i64) {
         if self.state < BrokerState::Running {
             self.is_superseded = true;
             self.state = BrokerState::ShuttingDown;

@@ -173,7 +173,6 @@ impl BrokerLifecycle {
     }
 
     /// Has the heartbeats report the cordoned directories (KIP-1066), at once when the metadata have changed them.
-    #[doc(hidden)]
     pub fn report_cordoned(&self, replicas: &Arc<ReplicaManager>) {
         self.directories.get_or_init(|| Arc::clone(replicas));
     }

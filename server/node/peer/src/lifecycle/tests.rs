@@ -23,6 +23,7 @@ use test_clock::{finish, step_by, until};
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
+use super::state::LifecycleSettings;
 use super::*;
 use crate::controller_channel::{ControllerChannels, LocalController};
 use crate::test_node::{CLUSTER_ID, NODE_ID, TestNode};

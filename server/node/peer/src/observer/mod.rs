@@ -37,7 +37,7 @@ use self::leader::{LeaderHint, Quorum};
 use self::reply::{Fetched, Position, Replica};
 use self::uncommitted::{CommittedLost, Uncommitted};
 
-pub use highwater_config::settings::ObserverSettings;
+pub(crate) use highwater_config::settings::ObserverSettings;
 
 /// How long the leader may wait for records before it answers that there are none.
 const MAX_WAIT_MS: i32 = 500;

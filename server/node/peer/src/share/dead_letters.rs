@@ -137,7 +137,6 @@ impl DeadLetterWriter {
     }
 
     /// `max.message.bytes` of the topic, or of the one that would be made.
-    #[doc(hidden)]
     pub fn max_letter_bytes(&self, topic: &str) -> usize {
         let defaults = &self.config.current().topic_defaults;
         topic_settings(&self.metadata.image(), topic, defaults).max_message_bytes

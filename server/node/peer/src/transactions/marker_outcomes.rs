@@ -44,7 +44,6 @@ pub(super) fn decode_earlier(topic: &WritableTxnMarkerTopic) -> BTreeMap<i32, Ve
     earlier
 }
 
-#[doc(hidden)]
 pub fn encode_ended(outcome: TxnOutcome) -> Opaque {
     let mut field = Vec::new();
     outcome.write(&mut field);

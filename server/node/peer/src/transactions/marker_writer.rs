@@ -51,7 +51,6 @@ impl MarkerWriter {
     }
 
     /// Writes a marker to each partition of a topic of a WriteTxnMarkers request.
-    #[doc(hidden)]
     pub fn write_requested(
         &self,
         marker: TxnMarker,

@@ -13,9 +13,7 @@ mod verification_call;
 mod verifier;
 
 pub use marker_channel::{MarkerChannel, MarkerMetrics};
-#[doc(hidden)]
 pub use marker_outcomes::encode_ended;
 pub use marker_writer::MarkerWriter;
-#[doc(hidden)]
 pub use positions::{inherited_of, positions_of};
 pub use verifier::{TxnVerifier, TxnWrite, VerificationMetrics};

@@ -26,7 +26,6 @@ pub(super) fn with_positions(
 }
 
 /// A position for each of the partitions of `topic`, which is unknown if the request has none.
-#[doc(hidden)]
 pub fn positions_of(topic: &AddPartitionsToTxnTopic) -> impl Iterator<Item = TxnPosition> {
     let field = topic.unknown_tagged_fields.get(&POSITIONS_TAG);
     let mut field = field.map_or(&[][..], |field| &field[..]);
@@ -59,7 +58,6 @@ pub(super) fn with_inherited(
 }
 
 /// The transactions that the leader has inherited in `topic`, at most one for each of its partitions.
-#[doc(hidden)]
 pub fn inherited_of(
     topic: &AddPartitionsToTxnTopic,
 ) -> impl Iterator<Item = (TopicPartition, TxnIdentity)> {

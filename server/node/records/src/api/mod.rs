@@ -6,7 +6,6 @@ pub mod fetch;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;
-#[doc(hidden)]
 pub mod share;
 pub mod write_txn_markers;
 

@@ -23,11 +23,9 @@
 mod admission;
 mod appending;
 mod authorization;
-#[doc(hidden)]
 pub mod conditional;
 mod refusal;
 mod retries;
-#[doc(hidden)]
 pub mod together;
 mod transactional;
 
@@ -52,7 +50,6 @@ use tokio::time::Instant;
 use self::appending::{Appending, Expensive, Wait};
 use self::authorization::{denials, names_forbidden_topic};
 use self::refusal::about_topic;
-#[doc(hidden)]
 pub use self::refusal::limits_of;
 use super::current_leader::{CurrentLeaders, means_another_leader};
 use super::pending::{EntryIndex, deadline_after, settle_each};

@@ -83,7 +83,6 @@ impl FetchSessionCache {
     }
 
     /// How much of `fetch.sessions.max.bytes` is in use.
-    #[doc(hidden)]
     pub fn usage(&self) -> Usage {
         Usage {
             budget: Budget::FETCH_SESSIONS.key,

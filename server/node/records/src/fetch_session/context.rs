@@ -23,7 +23,7 @@ pub enum FetchEpoch {
 impl FetchEpoch {
     /// Interprets the `session_epoch` field of a request.
     #[must_use]
-    pub fn from_wire(epoch: i32) -> Self {
+    pub(crate) fn from_wire(epoch: i32) -> Self {
         match epoch {
             0 => Self::Initial,
             -1 => Self::Final,

@@ -147,7 +147,7 @@ pub struct FetchSession {
 
 /// The epoch after `epoch`: it wraps to 1, never to 0, which would mean a new session.
 #[must_use]
-pub fn epoch_after(epoch: i32) -> i32 {
+pub(crate) fn epoch_after(epoch: i32) -> i32 {
     if epoch == i32::MAX { 1 } else { epoch + 1 }
 }
 
@@ -259,7 +259,7 @@ impl FetchSession {
     }
 
     /// Looks up the names of topic ids that were unknown so far, for the partitions that are not idle.
-    pub fn resolve_names(&mut self, name_of: impl Fn(Uuid) -> Option<Arc<str>>) {
+    pub(crate) fn resolve_names(&mut self, name_of: impl Fn(Uuid) -> Option<Arc<str>>) {
         for index in self.awake.values() {
             self.partitions[*index].target.resolve_name(&name_of);
         }
@@ -268,7 +268,10 @@ impl FetchSession {
     /// Records what a response says and returns for each entry whether it has to be sent: it has
     /// records or [must be sent](PartitionResult::must_send), or an offset moved since the last.
     /// Partitions with records move to the back, in the order of `results`.
-    pub fn record_response(&mut self, results: &[(PartitionKey, PartitionResult)]) -> Vec<bool> {
+    pub(crate) fn record_response(
+        &mut self,
+        results: &[(PartitionKey, PartitionResult)],
+    ) -> Vec<bool> {
         let mut send = Vec::with_capacity(results.len());
         for (key, result) in results {
             let Some((index, _, remembered)) = self.partitions.get_full_mut(key) else {

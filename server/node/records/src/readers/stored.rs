@@ -20,7 +20,6 @@ const KEEP: Keep = Keep {
 
 impl RecordsPart {
     /// `None` unless this broker leads the partition and has the offset. It reads one batch.
-    #[doc(hidden)]
     pub async fn stored_at(&self, place: &Place) -> Option<Stored> {
         let partition = self
             .replicas

@@ -75,7 +75,6 @@ impl Shared {
 
 impl NetworkSettings {
     /// Ends the connections whose SASL login no longer holds.
-    #[doc(hidden)]
     pub fn review_logins(&self) {
         for signal in self.0.staying() {
             signal.review_login();
@@ -84,7 +83,6 @@ impl NetworkSettings {
 
     /// Ends the connections whose certificate their listener no longer trusts. Checks signatures, so it belongs on a
     /// thread that may block.
-    #[doc(hidden)]
     pub fn review_certificates(&self) {
         for signal in self.0.staying() {
             signal.review_chain(&self.0);
@@ -92,7 +90,6 @@ impl NetworkSettings {
     }
 
     /// Ends the connections of a listener that asks something else of its clients from now on.
-    #[doc(hidden)]
     pub fn revoke_listener(&self, listener: &str) {
         let reason = "the listener's protocol or security settings have changed";
         self.0.revoke_listener(listener, reason);

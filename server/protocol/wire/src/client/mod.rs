@@ -15,7 +15,6 @@ mod peer;
 mod pinned;
 mod read_buffer;
 mod request;
-#[doc(hidden)]
 pub mod requests;
 pub mod resolver;
 mod session;
@@ -34,8 +33,7 @@ pub use connection::Connection;
 pub use error::{AuthenticationFailure, ClientError};
 pub use highwater_config::settings::{Backoff, ClientConfig, ClientSecurity};
 pub use peer::Client;
-#[doc(hidden)]
 pub use pinned::{ConnectionMark, PinnedConnection};
 pub use request::decode_response;
 pub use setup::secure;
-pub use versions::ApiVersionRanges;
+pub(crate) use versions::ApiVersionRanges;

@@ -131,7 +131,6 @@ impl Client {
     ///
     /// # Errors
     /// Those of [`connect`](Self::connect).
-    #[doc(hidden)]
     pub async fn pinned(&self) -> Result<PinnedConnection, ClientError> {
         self.session().await.map(PinnedConnection)
     }
@@ -141,7 +140,6 @@ impl Client {
     ///
     /// # Errors
     /// Those of [`connect`](Self::connect).
-    #[doc(hidden)]
     pub fn live_connection(&self) -> BoxFuture<'_, Result<PinnedConnection, ClientError>> {
         Box::pin(async move {
             let session = self.session().await?;
@@ -224,7 +222,6 @@ impl Client {
 
     /// Fails the requests that wait for a response, and also an attempt to connect, which a frozen process accepts and
     /// never completes. The next request connects again.
-    #[doc(hidden)]
     pub fn abandon(&self, reason: &str) {
         if let Some(session) = self.open_session() {
             session.connection.close(reason);

@@ -9,11 +9,9 @@ use crate::client::session::{Sent, Session};
 use crate::client::versions::encodable;
 
 /// One connection of a [`Client`](crate::client::Client). When it ends, no other takes its place.
-#[doc(hidden)]
 pub struct PinnedConnection(pub(crate) Arc<Session>);
 
 /// Tells a connection from all others, without keeping it open.
-#[doc(hidden)]
 pub struct ConnectionMark(Weak<Session>);
 
 impl PartialEq for ConnectionMark {

@@ -10,13 +10,13 @@ use crate::API_KEYS;
 
 /// The versions of each API that a node serves, as its ApiVersions response reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ApiVersionRanges {
+pub(crate) struct ApiVersionRanges {
     by_key: Box<[Option<(i16, i16)>]>,
 }
 
 impl ApiVersionRanges {
     /// Reads a response. Api keys that are none of Kafka's are left out.
-    pub fn new(response: &ApiVersionsResponse) -> Self {
+    pub(crate) fn new(response: &ApiVersionsResponse) -> Self {
         let mut by_key = vec![None; API_KEYS].into_boxed_slice();
         for api in &response.api_keys {
             if let Some(slot) = usize::try_from(api.api_key)
@@ -30,7 +30,7 @@ impl ApiVersionRanges {
     }
 
     /// The highest version within `ours` that the node serves; `None` without one.
-    pub fn highest_common(&self, api_key: i16, ours: RangeInclusive<i16>) -> Option<i16> {
+    pub(crate) fn highest_common(&self, api_key: i16, ours: RangeInclusive<i16>) -> Option<i16> {
         let index = usize::try_from(api_key).ok()?;
         let (min, max) = self.by_key.get(index).copied().flatten()?;
         let version = max.min(*ours.end());

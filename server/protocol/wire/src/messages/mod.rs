@@ -32,7 +32,6 @@ impl ShareFetchResponse {
 }
 
 /// The size of any struct of these messages, in a flexible version.
-#[doc(hidden)]
 #[expect(
     private_bounds,
     reason = "all of them have the trait, and nothing else may"

@@ -14,7 +14,7 @@ use regex_syntax::hir::{Hir, Look};
 
 /// The most characters, classes and operators of an expression once its counts are written out (`a{3}` as `aaa`). A match
 /// takes at most about this many steps for each character of the name.
-pub const MAX_SIZE: usize = 32_768;
+pub(crate) const MAX_SIZE: usize = 32_768;
 
 /// How deep groups and repetitions may be nested.
 pub const MAX_DEPTH: usize = 100;

@@ -18,9 +18,7 @@ use highwater_types::primitives::Reader;
 use kafka_protocol::protocol::StrBytes;
 
 pub use self::error::ShapeError;
-#[doc(hidden)]
 pub use self::refusal::refusal;
-#[doc(hidden)]
 pub use self::weight::weight;
 
 use self::check::Check;

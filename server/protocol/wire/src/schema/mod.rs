@@ -12,4 +12,5 @@ mod walk;
 
 pub use self::api::Api;
 pub use self::model::*;
-pub use self::walk::{Visitor, walk_field, walk_struct, walk_value};
+pub(crate) use self::walk::walk_value;
+pub use self::walk::{Visitor, walk_field, walk_struct};

@@ -129,7 +129,7 @@ pub fn walk_field<'a, V: Visitor<'a>>(
 /// Walks the single value of a field, or one element of its array.
 // Always inlined, like `walk_field`, so that a number costs no call: the check of every request runs through here.
 #[inline(always)]
-pub fn walk_value<'a, V: Visitor<'a>>(
+pub(crate) fn walk_value<'a, V: Visitor<'a>>(
     visitor: &mut V,
     field: &'static Field,
     reader: &mut Reader<'a>,

@@ -160,14 +160,7 @@ pub struct JaasFile {
 }
 
 impl JaasFile {
-    /// The file that `-Djava.security.auth.login.config=` names in the value of `KAFKA_OPTS`.
-    pub fn path_in(kafka_opts: &str) -> Option<PathBuf> {
-        let variable = |name: &str| (name == "KAFKA_OPTS").then(|| kafka_opts.to_owned());
-        Self::named_by(&SystemProperties::of_tool(variable))
-    }
-
     /// The file that the system property `java.security.auth.login.config` names.
-    #[doc(hidden)]
     pub fn named_by(properties: &SystemProperties) -> Option<PathBuf> {
         let value = properties.get("java.security.auth.login.config")?;
         // A second equals sign tells Java to read no other file.
@@ -203,7 +196,6 @@ impl JaasFile {
         Ok(file)
     }
 
-    #[doc(hidden)]
     pub fn section_names(&self) -> impl Iterator<Item = &str> {
         self.sections.keys().map(String::as_str)
     }

@@ -10,7 +10,7 @@ use subtle::ConstantTimeEq;
 /// The fewest iterations that a credential may have, and the default.
 pub const MIN_ITERATIONS: i32 = 4096;
 /// The most iterations that a credential may have.
-pub const MAX_ITERATIONS: i32 = 16384;
+pub(crate) const MAX_ITERATIONS: i32 = 16384;
 
 /// The hash function of a SCRAM mechanism.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -96,7 +96,6 @@ impl ScramCredential {
     }
 
     /// Whether it was made of `password`. This takes milliseconds.
-    #[doc(hidden)]
     pub fn is_of_password(&self, algorithm: Algorithm, password: &str) -> bool {
         let other = Self::from_password(algorithm, password, &self.salt, self.iterations);
         other.stored_key.ct_eq(&self.stored_key).into()

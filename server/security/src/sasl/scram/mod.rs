@@ -9,6 +9,4 @@ mod membership;
 mod messages;
 pub(crate) mod server;
 
-pub use keys::{
-    Algorithm, MAX_ITERATIONS, MIN_ITERATIONS, ScramCredential, random_salt, salted_password,
-};
+pub use keys::{Algorithm, MIN_ITERATIONS, ScramCredential, random_salt, salted_password};

@@ -53,12 +53,16 @@ async fn a_listener_has_its_own_section_or_the_common_one() {
          KafkaClient {{ {plain} required username=a password=\"1\"; }}"
     );
     std::fs::write(&path, text).unwrap();
+    let path_in = |kafka_opts: &str| {
+        let variable = |name: &str| (name == "KAFKA_OPTS").then(|| kafka_opts.to_owned());
+        JaasFile::named_by(&highwater_host::java::SystemProperties::of_tool(variable))
+    };
     let opts = format!(
         "-Dx=y -Djava.security.auth.login.config={} -ea",
         path.display()
     );
     let java = highwater_host::java::SystemProperties::of_process();
-    let file = JaasFile::read(&JaasFile::path_in(&opts).unwrap(), &java).unwrap();
+    let file = JaasFile::read(&path_in(&opts).unwrap(), &java).unwrap();
     let none = Settings::new();
     let client = ClientLogin::new(Mechanism::Plain, &none, file.entries_for_client()).unwrap();
     let own_entry = with_entry(Mechanism::Plain, &[("user_a", "2")]);
@@ -72,7 +76,7 @@ async fn a_listener_has_its_own_section_or_the_common_one() {
         let (step, _) = log_in(&client, &server, &NoCredentials).await;
         assert_eq!(outcome(&step), expected);
     }
-    assert_eq!(JaasFile::path_in("-Xmx1G"), None);
+    assert_eq!(path_in("-Xmx1G"), None);
 }
 
 #[test]

@@ -92,7 +92,6 @@ impl TlsStream {
     }
 
     /// The connection that it runs over.
-    #[doc(hidden)]
     pub fn socket(&self) -> &Stream {
         &self.socket
     }
@@ -102,7 +101,6 @@ impl TlsStream {
     }
 
     /// The certificates that the peer has shown, if any. Call it right after the handshake: it notes the time.
-    #[doc(hidden)]
     pub fn peer_chain(&self) -> Option<PeerChain> {
         let (own, issuers) = self.session.state().peer_certificates()?.split_first()?;
         Some(PeerChain {

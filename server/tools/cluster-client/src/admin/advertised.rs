@@ -27,7 +27,6 @@ static WATCHED: Mutex<Vec<Weak<Advertisement>>> = Mutex::new(Vec::new());
 
 /// Warns of each needed node that has never answered. A tool calls this when it gives up waiting, which may be before the
 /// warning is due.
-#[doc(hidden)]
 pub fn warn_of_unreached_nodes() {
     let watched = Vec::from_iter(WATCHED.lock().iter().filter_map(Weak::upgrade));
     for advertisement in watched.iter().filter(|it| !has_answered(&it.node)) {

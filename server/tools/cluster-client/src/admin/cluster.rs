@@ -249,7 +249,6 @@ impl Cluster {
     ///
     /// # Errors
     /// When the failure is not retriable, such as failed authentication.
-    #[doc(hidden)]
     pub async fn check_connection(&self) -> Result<(), KafkaError> {
         match self.refresh().await {
             Err(error) if error.is_retriable => warn(&format!("{}; trying again", error.message)),

@@ -54,7 +54,6 @@ impl Direct {
     }
 
     /// A second connection to the same address.
-    #[doc(hidden)]
     #[must_use]
     pub fn another(&self) -> Self {
         self.at(&self.host, self.port)

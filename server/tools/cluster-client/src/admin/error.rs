@@ -86,7 +86,6 @@ impl KafkaError {
     }
 
     /// Names the topic, as Java's producer and consumer do, if this is TOPIC_AUTHORIZATION_FAILED.
-    #[doc(hidden)]
     pub fn about_topic(self, topic: &str) -> Self {
         let message = || format!("Not authorized to access topics: [{topic}]");
         self.reworded(ResponseError::TopicAuthorizationFailed, message)

@@ -86,7 +86,6 @@ type Result<T = ()> = std::result::Result<T, KafkaError>;
 
 impl ClientProperties {
     /// Without librdkafka's ways to turn off checks of the brokers, which are not meant for any other server.
-    #[doc(hidden)]
     pub fn with_verification(&self) -> Self {
         let is_unchecked = self
             .get(IDENTIFICATION)
@@ -95,7 +94,6 @@ impl ClientProperties {
     }
 
     /// Without librdkafka's TLS properties for the brokers, for a server that is not one of them.
-    #[doc(hidden)]
     pub fn without_librdkafka_tls(&self) -> Self {
         self.without(|key| TLS_KEYS.contains(&key) || REFUSED.contains(&key))
     }

@@ -24,11 +24,9 @@ mod topic_partition;
 mod topics;
 mod transactions;
 
-#[doc(hidden)]
 pub use advertised::warn_of_unreached_nodes;
 pub use cluster::{Cluster, Endpoint, NodeInfo};
 pub use configs::{ConfigChanges, DEFAULT_SOURCE, ResourceType};
-#[doc(hidden)]
 pub use direct::Direct;
 pub use error::KafkaError;
 pub use highwater_wire::client::requests::{self, EARLIEST, LATEST};

@@ -50,7 +50,6 @@ impl ClientProperties {
     ///
     /// # Errors
     /// When a property is invalid or not supported, or a store cannot be read.
-    #[doc(hidden)]
     pub fn tls(
         &self,
         prefix: &str,
@@ -74,7 +73,6 @@ impl ClientProperties {
     }
 
     /// Without the client's own certificates and keys, under any prefix.
-    #[doc(hidden)]
     pub fn without_client_certificate(&self) -> Self {
         const PARTS: [&str; 4] = [
             "ssl.certificate.location",

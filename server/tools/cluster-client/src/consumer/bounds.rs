@@ -80,7 +80,6 @@ impl BoundedRead {
     }
 }
 
-#[doc(hidden)]
 impl Consumer {
     pub fn cluster(&self) -> &Cluster {
         &self.cluster

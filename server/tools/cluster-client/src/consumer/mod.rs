@@ -17,7 +17,6 @@ mod subscription;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use bounds::{Bounds, Offsets};
 pub use client::Consumer;
 pub use config::{ConsumerConfig, Reset};

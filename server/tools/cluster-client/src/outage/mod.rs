@@ -206,7 +206,6 @@ impl Cluster {
     ///
     /// # Errors
     /// When no node responds.
-    #[doc(hidden)]
     pub async fn missing_coordinators(
         &self,
         topic: &str,

@@ -42,14 +42,12 @@ pub struct ProducerConfig {
     /// The maximum number of in-flight requests per broker.
     pub(crate) max_in_flight: usize,
     /// The largest record and the largest request, in bytes.
-    #[doc(hidden)]
     pub max_request_size: usize,
     /// The memory limit for unacknowledged batches, in bytes. Each batch counts as at least `batch.size`.
     pub(crate) buffer_memory: usize,
     /// How many times a failed batch is retried.
     pub retries: u32,
     /// For how long after its first attempt a batch may be retried beyond `retries`, to outlast a failover.
-    #[doc(hidden)]
     pub failover_timeout: Duration,
     /// How long a batch may take from its first record to being acknowledged.
     pub(crate) delivery_timeout: Duration,

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::producer_state::RETAINED_BATCHES;
+use crate::producer_state::entry::RETAINED_BATCHES;
 
 /// One batch of the model's log.
 #[derive(Debug, Clone, Copy)]

@@ -19,7 +19,6 @@ use highwater_storage::TopicPartition;
 use crate::transactions::metadata::{EPOCH_PER_TRANSACTION, TransactionMetadata, TransactionState};
 
 /// Where a transaction stands in a partition, as its leader sees it.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TxnPosition {
     /// Its first batch will lie at or behind this offset.

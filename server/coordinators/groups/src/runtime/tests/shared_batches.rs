@@ -57,7 +57,9 @@ async fn a_later_deletion_is_written_behind_them() {
 #[tokio::test(start_paused = true)]
 async fn a_coordinator_that_resigns_writes_none_of_them() {
     let (coordinator, log, _high_watermark, answers) = four_commits(3);
-    coordinator.on_resigned(coordinator.partition_for("g"));
+    coordinator
+        .shards
+        .on_resigned(coordinator.partition_for("g"));
     let sent_away = [Err(ResponseError::NotCoordinator); 3];
     assert_eq!(outcomes(answers).await[1..], sent_away);
     assert_eq!(*log.batches.lock(), [1]);

@@ -27,7 +27,7 @@ async fn a_marker_that_misses_its_coordinator_is_taken_by_the_next() {
         .await
         .unwrap();
     let parked = old.write_marker(partition, COMMIT);
-    old.on_resigned(partition);
+    old.shards.on_resigned(partition);
     for answer in [parked, old.write_marker(partition, COMMIT)] {
         assert_eq!(wait(answer).await, Err(ResponseError::NotCoordinator));
     }

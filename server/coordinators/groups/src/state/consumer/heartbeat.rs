@@ -12,7 +12,7 @@ use crate::state::{Effects, GroupReply, GroupShard, Now, ReplyToken};
 impl GroupShard {
     /// Handles a heartbeat that has passed [`ConsumerHeartbeat::validate`], and replies to `token`. An error is sent
     /// immediately. Any other reply waits until the records that it depends on are committed.
-    pub fn consumer_heartbeat(
+    pub(crate) fn consumer_heartbeat(
         &mut self,
         request: &ConsumerHeartbeat,
         token: ReplyToken,

@@ -14,7 +14,7 @@ const MIN_SEARCH_INTERVAL_MS: i64 = 10_000;
 
 impl GroupShard {
     /// Stores what a search has found, and raises the group's epoch if that differs from what was stored.
-    pub fn on_regexes_matched(&mut self, matches: RegexMatches, now: Now) -> Effects {
+    pub(crate) fn on_regexes_matched(&mut self, matches: RegexMatches, now: Now) -> Effects {
         let mut effects = Effects::default();
         let mut change = self.change(&matches.group_id, now, &mut effects);
         change.store_matches(matches.topics, matches.metadata_offset);

@@ -11,7 +11,7 @@ use crate::state::{ConsumerHeartbeat, Refusal};
 use crate::topology::{TaskOffsets, Topology};
 
 /// The maximum number of tasks in a group when the coordinator has no memory budget.
-pub const MAX_LISTED_TASKS: usize = 100_000;
+pub(crate) const MAX_LISTED_TASKS: usize = 100_000;
 /// The maximum length of a process id and of an endpoint's host. Endpoints are sent to every member.
 const MAX_NAME_BYTES: usize = 1024;
 /// The limits on the number of a member's client tags, and on the total size of their keys and values.

@@ -12,7 +12,7 @@ pub const MAX_SUBTOPOLOGY_ID_BYTES: usize = 255;
 
 impl Topology {
     /// The source, repartition and changelog topics: those whose metadata the group follows. A name may repeat.
-    pub fn required_topics(&self) -> impl Iterator<Item = &Arc<str>> {
+    pub(crate) fn required_topics(&self) -> impl Iterator<Item = &Arc<str>> {
         self.subtopologies.iter().flat_map(|subtopology| {
             let changelogs = subtopology.state_changelog_topics.iter();
             subtopology
@@ -29,7 +29,7 @@ impl Topology {
     }
 
     /// Whether the topologies are equal, ignoring the order of their subtopologies.
-    pub fn is_same_as(&self, other: &Topology) -> bool {
+    pub(crate) fn is_same_as(&self, other: &Topology) -> bool {
         fn by_id(topology: &Topology) -> BTreeMap<&str, &Subtopology> {
             let subtopologies = topology.subtopologies.iter();
             subtopologies.map(|part| (&*part.id, part)).collect()

@@ -32,7 +32,6 @@ pub fn api_versions() -> ApiVersionsRequest {
 }
 
 /// DescribeQuorum of the metadata log, which is the only partition of `topic`.
-#[doc(hidden)]
 pub fn describe_quorum(topic: &str) -> DescribeQuorumRequest {
     let topic = TopicData::default()
         .with_topic_name(topic_name(topic))

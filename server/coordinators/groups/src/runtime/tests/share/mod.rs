@@ -129,7 +129,7 @@ impl World {
 
     /// The coordinator moves, and the next one has only what was committed.
     async fn fail_over(&mut self) {
-        self.groups.on_resigned(0);
+        self.groups.shards.on_resigned(0);
         self.log.lose_uncommitted();
         self.leader_epoch += 1;
         self.groups.on_elected(0, self.leader_epoch);

@@ -139,7 +139,7 @@ impl Model {
     }
 
     async fn fail_over(&mut self) {
-        self.world.groups.on_resigned(0);
+        self.world.groups.shards.on_resigned(0);
         self.world.log.lose_uncommitted();
         if self.random.bool() {
             self.world.log.compact();

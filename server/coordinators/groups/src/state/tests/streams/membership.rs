@@ -162,7 +162,11 @@ fn task_offsets_are_kept_only_if_the_budget_has_room() {
     app.shard.charge.set(&budget, Default::default());
     app.configure(|config| config.initial_rebalance_delay.default = 3_000);
     let id = SubtopologyId::from("1");
-    let kept = [("a", 1_000), ("b", MAX_LISTED_TASKS as i32)].map(|(member_id, tasks)| {
+    let kept = [
+        ("a", 1_000),
+        ("b", crate::state::streams::MAX_LISTED_TASKS as i32),
+    ]
+    .map(|(member_id, tasks)| {
         let offsets = (0..tasks).map(|partition| ((id.clone(), partition), 0));
         let offsets = Some(Arc::new(TaskOffsets::from_iter(offsets)));
         let mut request = joining(member_id, "p");

@@ -1,5 +1,5 @@
 // Written by generate.py in highwater-wire's src/schema, from Kafka's message schemas; not edited by hand.
-use crate::schema::{Field, Kind::*, Message, array, field, message};
+use highwater_wire::schema::{Field, Kind::*, Message, array, field, message};
 
 /// The records of the metadata log, by ascending api key.
 #[rustfmt::skip]

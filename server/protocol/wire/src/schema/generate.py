@@ -163,7 +163,7 @@ def main() -> None:
         print("use super::model::{Field, Kind::*, Message, Role::*, array, field, message};\n")
         print_table("APIS", "The APIs of brokers and controllers", "clients", "request")
     else:
-        print("use crate::schema::{Field, Kind::*, Message, array, field, message};\n")
+        print("use highwater_wire::schema::{Field, Kind::*, Message, array, field, message};\n")
         print_table("METADATA", "The records of the metadata log", "metadata", "metadata")
         for prefix, topic in COORDINATORS.items():
             for part in ("key", "value"):

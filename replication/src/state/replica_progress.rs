@@ -27,7 +27,7 @@ pub struct FollowerFetch {
     /// The offset asked for, which acknowledges everything before it.
     pub fetch_offset: i64,
     pub log_start_offset: i64,
-    /// False if the follower [says](super::follower::ROOM_TAG) that its last append has failed.
+    /// False if the follower [says](highwater_storage::tags::ROOM_TAG) that its last append has failed.
     pub can_append: bool,
 }
 

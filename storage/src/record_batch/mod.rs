@@ -49,8 +49,7 @@ pub use record::{Record, RecordHeader, RecordIter, decode_records};
 
 pub use varint::varint_size_in_bytes;
 
-pub use validation::ValidatedBatch;
-pub(crate) use validation::{ValidationRules, validate_produced};
+pub use validation::{ValidatedBatch, ValidationRules, validate_produced};
 
 pub(crate) use codec::Turn;
 pub(crate) use cost::{decoder_bytes, turn_to_validate};

@@ -26,7 +26,7 @@ const MAX_RECORD_ERRORS: usize = 1000;
 
 /// A topic's rules for what may be appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ValidationRules {
+pub struct ValidationRules {
     /// `max.message.bytes`: most bytes of a batch as stored, header included.
     pub max_message_bytes: usize,
     /// How far a compressed batch may inflate.
@@ -91,11 +91,7 @@ impl ValidatedBatch {
     }
 
     /// The header's bytes at the offset and in the epoch that the batch gets.
-    pub(crate) fn patched_header(
-        &self,
-        base_offset: i64,
-        leader_epoch: i32,
-    ) -> [u8; BATCH_HEADER_BYTES] {
+    pub fn patched_header(&self, base_offset: i64, leader_epoch: i32) -> [u8; BATCH_HEADER_BYTES] {
         let mut header = self.header;
         patch_header(&mut header, base_offset, leader_epoch, None);
         header
@@ -131,7 +127,7 @@ impl ValidatedBatch {
 /// # Errors
 /// `NotOneBatch`, `CorruptMessage`, `MessageTooLarge`, `InvalidRecord` and `InvalidTimestamp`, the last two with the
 /// records at fault if single records are.
-pub(crate) fn validate_produced(
+pub fn validate_produced(
     records: &Bytes,
     rules: &ValidationRules,
     origin: AppendOrigin,

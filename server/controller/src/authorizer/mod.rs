@@ -4,7 +4,7 @@
 //! operation from the line of the request's API. What the table does not have is denied.
 
 mod audit;
-mod authorizer;
+mod checks;
 #[cfg(test)]
 mod documentation;
 mod resource;
@@ -14,7 +14,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use authorizer::Authorizer;
+pub use checks::Authorizer;
 pub use highwater_cluster::acls::{Operation, ResourceType};
 pub use resource::{Resource, denial_text};
 pub use right::{Line, Purpose, Right};

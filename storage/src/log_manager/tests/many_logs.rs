@@ -53,7 +53,7 @@ fn in_file(dir: &Path, name: &'static str) -> Option<i64> {
 }
 
 fn make_idle(manager: &LogManager) {
-    (1..4).for_each(|period| flush_dirs(&manager, NOW_MS + period * PERIOD_MS));
+    (1..4).for_each(|period| flush_dirs(manager, NOW_MS + period * PERIOD_MS));
     assert!(manager.logs().iter().all(|log| log.is_idle()));
     manager.write_checkpoints().expect("written");
 }

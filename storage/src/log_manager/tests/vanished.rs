@@ -15,7 +15,7 @@ fn empty(dir: &Path) {
 
 fn sweep_until_idle(logs: &LogManager, log: &Log) {
     for turn in 1..10 {
-        flush_dirs(&logs, NOW_MS + turn * 60_000);
+        flush_dirs(logs, NOW_MS + turn * 60_000);
     }
     assert!(log.is_idle());
 }

@@ -24,7 +24,7 @@ fn set_min_insync_replicas(fixture: &Fixture, min_insync_replicas: i32) {
         min_insync_replicas,
         ..LogConfig::default()
     };
-    fixture.partition.set_topic_settings(config.into());
+    fixture.partition.set_topic_settings(config);
 }
 
 /// What a wait gives if it is over.

@@ -26,7 +26,7 @@ fn compacted(fixture: Fixture) -> Fixture {
         ..LogConfig::default()
     };
     config.cleanup_policy.compact = true;
-    fixture.partition.set_topic_settings(config.into());
+    fixture.partition.set_topic_settings(config);
     fixture
 }
 

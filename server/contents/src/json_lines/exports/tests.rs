@@ -188,7 +188,7 @@ fn records_are_written_in_the_order_of_their_offsets() {
             let (entries, warnings) = load(records(layout, shape)).unwrap();
             let values = entries.into_iter().filter_map(|it| it.value);
             assert!(values.eq(expected.split(' ')), "{layout} {shape}");
-            assert!(!warnings.contains("sort_by"), "{warnings}");
+            assert!(!warnings.contains("sort them by offset"), "{warnings}");
         }
     }
 }
@@ -205,10 +205,14 @@ fn other_falling_offsets_stop_an_export_and_get_one_warning_in_our_format() {
     ] {
         for shape in [KCAT, RPK, PROXY] {
             let error = load(records(layout, shape)).unwrap_err();
-            assert!(error.contains("sort_by"), "{layout}: {error}");
+            assert!(error.contains("sort them by offset"), "{layout}: {error}");
         }
         let (_, warnings) = load(records(layout, OWN)).unwrap();
-        assert_eq!(warnings.matches("sort_by").count(), 1, "{layout}");
+        assert_eq!(
+            warnings.matches("sort them by offset").count(),
+            1,
+            "{layout}"
+        );
     }
 }
 

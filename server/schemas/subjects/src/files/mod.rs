@@ -11,12 +11,12 @@
 mod check;
 mod disk;
 mod error;
-mod files;
 mod format;
 mod holders;
 mod json_file;
 pub mod json_lines;
 mod outcome;
+mod reading;
 mod registry;
 mod rehearsal;
 mod search;
@@ -25,6 +25,6 @@ mod tests;
 
 pub use check::Options;
 pub use error::Error;
-pub use files::{SchemaFile, SchemaFiles};
 pub use outcome::{Checked, Outcome, Verdict};
+pub use reading::{SchemaFile, SchemaFiles};
 pub use registry::{CallError, Registry, Stored, escaped};

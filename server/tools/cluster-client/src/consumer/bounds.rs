@@ -105,9 +105,10 @@ impl Consumer {
                 let client = cluster.client(leader).await?;
                 // Asked first, so that only an open transaction, and no new record, puts it beyond the end.
                 let high_watermarks = offsets_of(&client, led, LATEST, READ_UNCOMMITTED).await?;
-                let mut ends = match is_read_committed {
-                    true => offsets_of(&client, led, LATEST, READ_COMMITTED).await?,
-                    false => BTreeMap::new(),
+                let mut ends = if is_read_committed {
+                    offsets_of(&client, led, LATEST, READ_COMMITTED).await?
+                } else {
+                    BTreeMap::new()
                 };
                 let mut starts = match since {
                     Some(timestamp) => {

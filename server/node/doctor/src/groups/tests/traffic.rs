@@ -245,8 +245,8 @@ fn a_start_at_the_end_is_told_from_other_clients_of_the_same_id() {
     let groups = found.into_iter().flat_map(|it| it.about.group);
     assert_eq!(Vec::from_iter(groups), ["billing"]);
 
-    // A monitor of lag fetches nothing.
-    World::new_group_at(Vec::new()).assert_tells(&[]);
+    // A monitor of lag fetches nothing, so it has started nowhere.
+    World::new_group_at(Vec::new()).assert_tells(&[(StuckAtOffset, Note)]);
 
     // Another partition has delivered.
     let mut world = World::new_group_at(vec![cursor(1, 50, Origin::End); 2]);

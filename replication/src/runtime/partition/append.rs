@@ -28,9 +28,9 @@ pub struct AppendOptions {
     pub origin: AppendOrigin,
     /// What the batch's transaction has to pass.
     pub check: TxnCheck,
-    /// The only leader epoch in which to append: for a coordinator, whose state was loaded in it.
+    /// The only leader epoch in which to append: that in which a coordinator or a conditional writer has read the log.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// Where in the log, and in which leader epoch, the batch has to enter.
+    /// Where in the log the batch has to enter.
     pub condition: Option<Condition>,
 }
 
@@ -123,7 +123,6 @@ impl Partition {
         }
         let all = batches.as_deref().unwrap_or_default();
         let bytes = all.iter().map(ValidatedBatch::size_in_bytes).sum();
-        let leader_epoch = condition.map(|it| it.leader_epoch).or(leader_epoch);
         let (infos, progress) = self.append_with(leader_epoch, acks, bytes, |leader| {
             let (log, batches) = (&self.log, batches?);
             if origin == AppendOrigin::Client {

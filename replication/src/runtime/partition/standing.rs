@@ -16,6 +16,8 @@ use crate::state::confirmation::{Confirmations, Members, Standing};
 pub(super) struct Evidence {
     /// As of the published view.
     members: Members,
+    /// The epoch in which this replica leads, as of the published view.
+    leader_epoch: Option<LeaderEpoch>,
     confirmations: Confirmations,
     /// The high watermark that each follower was last sent in this leadership; empty unless followers serve consumers.
     pub(super) sent_high_watermarks: BTreeMap<BrokerId, i64>,
@@ -24,9 +26,10 @@ pub(super) struct Evidence {
 impl Partition {
     /// Copies the ISR of `role`, which is about to be published.
     pub(super) fn note_members(&self, role: &Role) {
-        let members = role.replica.as_leader().map(Members::of);
+        let leader = role.replica.as_leader();
+        let (members, leader_epoch) = (leader.map(Members::of), leader.map(|it| it.leader_epoch()));
         let mut evidence = self.evidence.lock();
-        if members.is_none() {
+        if std::mem::replace(&mut evidence.leader_epoch, leader_epoch) != leader_epoch {
             evidence.sent_high_watermarks.clear();
         }
         evidence.members = members.unwrap_or_default();

@@ -255,6 +255,7 @@ impl Appending {
             let partition = &admitted.partition;
             let options = AppendOptions {
                 check: admitted.check,
+                leader_epoch: Some(condition.leader_epoch),
                 condition: Some(*condition),
                 ..AppendOptions::new(Acks::All)
             };

@@ -15,6 +15,7 @@ use tracing_subscriber::layer::{Context, Layer};
 const LOGGERS: &[&str] = &[
     "highwater_assembly",
     "highwater_broker",
+    "highwater_broker::broker::state_change",
     "highwater_cluster_client",
     "highwater_config",
     "highwater_console",

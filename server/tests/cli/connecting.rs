@@ -308,7 +308,30 @@ fn schemas_uses_the_registry_of_the_cluster_that_was_meant() {
         &format!("bootstrap.servers={other}\nschema.registry.url=http://{other}"),
     );
     assert_refused(&mut site.command("schemas list -F other"), "with -b");
-    assert_prints(&mut site.command("schemas list -F other -b @"), "");
+    let mut doubtful = site.command("schemas list -F other -b @");
+    assert_refused(&mut doubtful, "with --registry");
+    let mut ignoring = site.command("schemas list -b @");
+    assert_prints(ignoring.env(CONFIG_VARIABLE, "other"), "");
+}
+
+#[test]
+fn no_consumer_joins_the_group_of_the_variables_file_unasked() {
+    let site = Site::start();
+    site.write("app", "group.id=billing");
+    for tool in ["console-consumer", "console-share-consumer"] {
+        let line = format!("{tool} --topic orders --max-messages 0");
+        let mut unasked = site.command(&line);
+        assert_refused(unasked.env(CONFIG_VARIABLE, "app"), "--group billing");
+    }
+    let mut asked =
+        site.command("console-consumer --topic orders --max-messages 0 --group billing");
+    assert!(
+        asked
+            .env(CONFIG_VARIABLE, "app")
+            .run_to_end()
+            .status
+            .success()
+    );
 }
 
 #[test]

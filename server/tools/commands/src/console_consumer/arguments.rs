@@ -98,12 +98,25 @@ impl ConsoleConsumerArguments {
     /// would never get the records that this tool commits.
     pub(super) fn plan_from(&self, start: Option<offset::Start>) -> Result<Plan> {
         let mut properties = self.common.properties(&self.more.consumer_config)?;
-        if start != Some(offset::Start::Stored) && properties.get("group.id").is_some() {
-            let group = properties.shown("group.id").to_owned();
-            properties.remove_from_file("group.id");
-            if self.common.group.is_none() && properties.get("group.id").is_none() {
-                // It says where that group begins: with `latest`, `-e` would print nothing.
-                properties.remove_from_file("auto.offset.reset");
+        if start == Some(offset::Start::Stored) {
+            return self.plan_with_default("earliest", Ok(properties));
+        }
+        // A Streams application's id is its group.
+        let key = ["group.id", "application.id"]
+            .into_iter()
+            .find(|key| properties.get(key).is_some());
+        let of_file = key.map(|key| properties.shown(key).to_owned());
+        properties.remove_from_file("group.id");
+        let joined = self
+            .common
+            .group
+            .as_deref()
+            .or(properties.get("group.id"))
+            .map(str::to_owned);
+        if let Some(group) = of_file.filter(|group| Some(group) != joined.as_ref()) {
+            // It says where that group begins: with `latest`, `-e` would print nothing.
+            properties.remove_from_file("auto.offset.reset");
+            if joined.is_none() && key == Some("group.id") {
                 warn(&format!(
                     "Reading without a group. To join the file's group and commit its offsets, add -g {group}."
                 ));

@@ -107,20 +107,24 @@ impl Sources {
         }
     }
 
-    /// The registry that is named, unless it is that of other servers than the command line's.
+    /// The registry that is named.
     ///
     /// # Errors
-    /// As [`servers`](Self::servers), unless the command line names the registry.
+    /// When only a file names it, and the command line or the variable may mean another cluster than that file.
     pub(super) fn registry(&self) -> Result<Option<&Addresses>> {
         if let Some(given) = self.given_registry() {
             return Ok(Some(given));
         }
         self.servers()?;
-        let own = self.servers_of_file();
-        let is_of_others = self.given_servers().is_some_and(|given| {
-            own.is_disjoint(&given.set()) && (self.is_file_of_variable || !own.is_empty())
-        });
-        Ok(self.file.registry.as_ref().filter(|_| !is_of_others))
+        if let (Some(registry), Some(given)) = (&self.file.registry, self.given_servers())
+            && (self.is_file_of_variable || self.file.servers.is_some())
+            && self.servers_of_file().is_disjoint(&given.set())
+        {
+            bail!(
+                "The client properties name the registry {registry}, which may not be that of {given}. Choose the registry with --registry."
+            );
+        }
+        Ok(self.file.registry.as_ref())
     }
 
     /// What the command line names that the file is not meant for, if that is the file of [`CONFIG_VARIABLE`].
@@ -137,7 +141,10 @@ impl Sources {
                 hosts.any(|host| servers.iter().any(|(server, _)| *server == host))
             };
             match &self.file.registry {
-                Some(of_file) => of_file.set().is_disjoint(&named.set()),
+                Some(of_file) => {
+                    of_file.set().is_disjoint(&named.set())
+                        || (of_file.are_https() && !named.are_https())
+                }
                 None if own.is_empty() => {
                     !named.are_https() && !is_beside(&[address(LOCAL_BROKER)].into())
                 }
@@ -255,9 +262,7 @@ mod tests {
             ("", Some("r:1")),
             ("b=a:1 file=a:1", Some("r:1")),
             ("b=a:1 F=given", Some("r:1")),
-            ("b=a:1", None),
-            ("b=b:1 file=a:1 F=given", None),
-            ("X=b:1 file=a:1 F=given", None),
+            ("b=a:1 F=given variable=b:1", Some("r:1")),
             ("b=b:1 X.url=r:2 file=a:1", Some("r:2")),
             ("r=r:2 file=a:1 variable=b:1", Some("r:2")),
         ] {
@@ -265,8 +270,15 @@ mod tests {
             let registry = sources.registry().unwrap();
             assert_eq!(registry.map(|it| &*it.0), expected, "{line}");
         }
-        let contradiction = sources("file=a:1 file.url=r:1 variable=b:1");
-        assert!(contradiction.registry().is_err());
+        for line in [
+            "b=a:1",
+            "b=b:1 file=a:1 F=given",
+            "X=b:1 file=a:1 F=given",
+            "file=a:1 variable=b:1",
+        ] {
+            let doubtful = sources(&format!("{line} file.url=r:1"));
+            assert!(doubtful.registry().is_err(), "{line}");
+        }
     }
 
     #[test]
@@ -277,6 +289,7 @@ mod tests {
             ("r=http://r:1", false),
             ("r=http://r:1/ file.url=http://r:1 file=a:1", true),
             ("r=http://r:2 file.url=http://r:1", false),
+            ("r=http://r:1 file.url=https://r:1", false),
             ("X.url=http://r:2 file.url=http://r:1", false),
             ("r=https://a:2 variable=a:1", true),
             ("r=https://r:2 variable=a:1", false),

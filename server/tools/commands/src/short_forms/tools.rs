@@ -37,6 +37,8 @@ const PROPERTIES: [&str; 4] = [
 const OFFLINE: [&str; 3] = ["version-mapping", "feature-dependencies", "validate_regex"];
 /// The tools that have something to show without any option. The others then print their help.
 const NEED_NO_OPTION: [&str; 3] = ["broker-api-versions", "get-offsets", "rebalance"];
+/// The tools that join the group of their properties.
+const CONSUMERS: [&str; 2] = ["console-consumer", "console-share-consumer"];
 
 /// Gives each tool among the subcommands of `program` the options `-b` and `-F`, and lets it do without an address.
 pub fn with_optional_address(program: Command) -> Command {
@@ -142,10 +144,25 @@ pub fn add_default_connection(
             vec!["--bootstrap-server".into(), address.into()]
         }
     };
-    if let (None, Some(of_variable)) = (file, target.file) {
-        added.extend(["--command-config".into(), of_variable.into_os_string()]);
+    if let (None, Some(of_variable)) = (file, &target.file) {
+        if CONSUMERS.contains(&command.get_name()) && !options.contains_id("group") {
+            check_no_group_in_file(&target)?;
+        }
+        added.extend(["--command-config".into(), of_variable.into()]);
     }
     words.splice(position..position, added);
+    Ok(())
+}
+
+/// The file may be that of an application, which would never get the records that the tool takes.
+fn check_no_group_in_file(target: &Target) -> Result<()> {
+    let mut properties = target.properties()?;
+    let group = properties.shown("group.id").to_owned();
+    properties.remove_from_file("group.id");
+    ensure!(
+        group == properties.shown("group.id"),
+        "{CONFIG_VARIABLE} names a group. To take that group's records, add --group {group}. `highwater consume` reads without a group."
+    );
     Ok(())
 }
 

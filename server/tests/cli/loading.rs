@@ -128,6 +128,8 @@ fn schemas_are_loaded_only_into_a_topic_that_keeps_them() {
     let compact = "configs --alter --topic _schemas --add-config cleanup.policy=compact";
     super::process::tool(&server, compact).unwrap();
     broker.assert_says("produce _schemas -j", record, 0, &[]);
+    super::process::tool(&server, "topics --alter --topic _schemas --partitions 2").unwrap();
+    broker.assert_says("produce _schemas -j", record, 1, &["one partition"]);
 }
 
 #[test]

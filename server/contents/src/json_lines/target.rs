@@ -492,8 +492,8 @@ impl Target {
             ensure!(
                 self.loader != Loader::Produce,
                 Harm(format!(
-                    "Line {line}: {}. Raise it with `highwater configs --alter --topic {} --add-config retention.ms=-1`, \
-                     or add --ignore timestamp to give them the current time",
+                    "Line {line}: {}. Raise it with `highwater configs --bootstrap-server HOST:PORT --alter --topic {} \
+                     --add-config retention.ms=-1`, or add --ignore timestamp to give them the current time",
                     cause(&self.topic),
                     self.topic
                 ))

@@ -200,10 +200,8 @@ fn settings_of(node: &NodePlan) -> anyhow::Result<StaticConfig> {
 /// Each node checks this too, but by then the secured files are replaced, and new nodes run without the protection.
 fn check_protections(nodes: &[NodePlan]) -> anyhow::Result<()> {
     for node in nodes {
-        // A node with invalid settings reports those itself.
-        if let Ok(config) = settings_of(node).and_then(|given| Ok(DynamicConfig::new(given)?)) {
-            Protections::check(&config).with_context(|| node.log_dir.display().to_string())?;
-        }
+        let config = DynamicConfig::new(settings_of(node)?)?;
+        Protections::check(&config).with_context(|| node.log_dir.display().to_string())?;
     }
     Ok(())
 }

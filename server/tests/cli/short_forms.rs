@@ -326,6 +326,10 @@ fn an_applications_file_does_not_make_consume_take_the_records_of_its_group() {
     assert!(stderr(&output).contains("add -g billing"), "{output:?}");
     assert_eq!(broker.run("consume t --last 1 -F app"), "c\n");
     assert_eq!(broker.run("consume t -n 1 -g other -F app"), "a\n");
+    let streams = "application.id=billing\nauto.offset.reset=latest\n";
+    std::fs::write(broker.dir.path().join("streams"), streams).unwrap();
+    assert_eq!(broker.run("consume t -e -F streams"), "a\nb\nc\n");
+    assert_eq!(broker.run("consume t -e -g mine -F streams"), "a\nb\nc\n");
 
     let tailing = "group.id=billing\nauto.offset.reset=latest\n";
     std::fs::write(broker.dir.path().join("tailing"), tailing).unwrap();

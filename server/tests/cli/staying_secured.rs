@@ -115,6 +115,8 @@ fn a_local_cluster_keeps_its_login_too() {
     start_and_stop(SASL);
     let settings = || std::fs::read(dir.path().join("broker-1.properties")).unwrap();
     let secured = settings();
+    let mistyped = cluster("--override num.partitions=x").run_to_end();
+    assert!(stderr(&mistyped).contains("num.partitions"), "{mistyped:?}");
     let refused = cluster("").run_to_end();
     assert_eq!(settings(), secured);
     let said = stderr(&refused) + &String::from_utf8_lossy(&refused.stdout);

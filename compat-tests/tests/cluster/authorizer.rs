@@ -67,6 +67,9 @@ fn requests_that_wait_for_a_controller_are_refused_if_it_returns_without_its_aut
             connection
         });
         cluster.set_property(CONTROLLER, CLASS, "").unwrap();
+        cluster
+            .set_property(CONTROLLER, "security.downgrade.enable", "true")
+            .unwrap();
         cluster.start_again(CONTROLLER).unwrap();
         for mut connection in waiting {
             let reply = connection.receive::<CreateTopicsRequest>(7).unwrap();

@@ -157,6 +157,8 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
 
     ("docs/start.md", "highwater --topic ", With("--override http.listeners=127.0.0.1:9644")),
     ("docs/start.md", "echo hello ", After(DEFAULT_BROKER_FOR_ALL)),
+    // The offsets that the page shows are those of a partition that was empty, which a random one need not be.
+    ("docs/start.md", "echo hello ", With("-p $(highwater consume orders -e | wc -l)")),
     ("docs/start.md", "highwater --console ", After(IN_CLONE)),
     ("docs/start.md", "highwater --console ", With("--schema-registry")),
     ("docs/start.md", "highwater schemas check ", FailsWith("incompatible")),

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes Kafka's message schemas as the tables of model.rs, from the jars in a folder.
 
-`generate.py JARS apis` prints apis.rs, and `generate.py JARS records` prints schemas.rs of highwater_contents::internal_json.
+`generate.py JARS apis` prints apis.rs, and `generate.py JARS records` prints schemas.rs of highwater-contents.
 `.ci/check-generated --write` runs both.
 """
 

@@ -418,7 +418,7 @@ fn eight_bytes_are_decoded_only_in_a_topic_with_a_subject() {
     ));
     let register = |subject: &str| {
         let route = format!("POST /subjects/{subject}/versions");
-        let mut client = HttpClient::connect(&registry.to_string()).unwrap();
+        let mut client = HttpClient::connect(registry.to_string()).unwrap();
         let response = client.call(&route, r#"{"schema": "\"int\""}"#).unwrap();
         assert_eq!(response.status, 200, "{}", response.body);
     };

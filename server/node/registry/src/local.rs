@@ -128,9 +128,10 @@ fn parse(method: &str, target: &str, body: String) -> Result<Call, ApiError> {
 }
 
 fn startup_options() -> Options {
-    let mut options = Options::default();
-    options.keeps_deleted = true;
-    options
+    Options {
+        keeps_deleted: true,
+        ..Options::default()
+    }
 }
 
 fn for_lines(subjects: Subjects) -> impl Fn() -> Box<dyn Schemas> {

@@ -47,9 +47,10 @@ struct Files {
 
 impl Files {
     fn options(&self) -> Options {
-        let mut options = Options::default();
-        options.normalizes = self.normalize;
-        options
+        Options {
+            normalizes: self.normalize,
+            ..Options::default()
+        }
     }
 
     fn read(&self) -> Result<SchemaFiles> {

@@ -122,12 +122,12 @@ impl Target {
         } else if let Some(strangers) = sources.strangers()
             && let Some(ignored) = file.take()
         {
-            sources.file.registry = None;
             explain_failure(format!(
                 "{CONFIG_VARIABLE} was ignored, because it may be meant for other servers than {strangers}. To use it \
                  there, add -F {}",
                 ignored.display()
             ));
+            sources.file.registry = None;
         } else {
             readable?;
         }

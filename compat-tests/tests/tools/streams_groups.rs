@@ -328,9 +328,7 @@ fn offsets_and_groups_are_changed_alike() {
         groups("--reset-offsets --all-groups --all-input-topics --to-latest --dry-run")
             .only_ours_fails()
             .same_lines();
-        groups("--reset-offsets --group plain --input-topic in --to-latest --dry-run")
-            .only_ours_fails()
-            .same_lines();
+        groups("--reset-offsets --group plain --input-topic in --to-latest --dry-run").same_lines();
         let said = groups("--reset-offsets --group busy --all-input-topics --to-latest --execute")
             .only_ours_fails()
             .same();

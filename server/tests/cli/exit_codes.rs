@@ -162,14 +162,14 @@ fn an_acknowledgement_that_comes_too_late_fails_the_share_consumer() {
         tool(&server, line).unwrap();
     }
     let line = format!("console-share-consumer -b {server} --topic t --group s --max-messages 1");
-    let consume = || Running::spawn(&mut highwater(&Vec::from_iter(line.split(' '))));
+    let consume = |line: &str| Running::spawn(&mut highwater(&Vec::from_iter(line.split(' '))));
     cluster
         .hold_requests(Requests::of("ShareAcknowledge"), When::Before)
         .unwrap();
-    let mut late = consume();
+    let mut late = consume(&line);
     cluster.wait_for_held_requests(1).unwrap();
-    // It gets the record once the lock of the first has expired.
-    consume().line();
+    // It gets the record once the lock of the first has expired. If it accepted it, the late one would change nothing.
+    consume(&format!("{line} --release")).line();
     cluster.release_requests(None).unwrap();
     let output = late.output();
     assert_eq!(output.status.code(), Some(1), "{output:?}");

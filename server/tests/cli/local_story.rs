@@ -175,13 +175,13 @@ fn the_changes_of_a_start_and_a_stop_are_not_told() {
 #[test]
 fn a_start_that_fails_says_why_once() {
     let site = Site::new();
-    let mut terminal = Terminal::open(&site, "--override num.partitions=many");
+    let mut terminal = Terminal::open(&site, "--override initial.records=many");
     terminal.until_shown("stopped");
     assert_eq!(terminal.cluster.wait().0.code(), Some(1));
     let reasons = terminal
         .screen
         .iter()
-        .filter(|line| line.contains("'many'") || line.contains(" many "));
+        .filter(|line| line.contains(" many: "));
     assert_eq!(reasons.count(), 1, "{:#?}", terminal.screen);
 }
 

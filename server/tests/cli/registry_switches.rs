@@ -50,7 +50,8 @@ fn https_takes_the_certificate_that_the_same_startup_generates() {
     assert!(running.line().starts_with(&format!("{READY}https://")));
     running.stop();
 
-    let output = command(&line.replace(" --tls", ""), dir.path()).run_to_end();
+    let line = line.replace("--tls", "--override security.downgrade.enable=true");
+    let output = command(&line, dir.path()).run_to_end();
     assert!(stderr(&output).contains("https in schema.registry.listeners"));
 }
 

@@ -43,7 +43,7 @@ impl fmt::Display for Protection {
 
 type Ports = BTreeMap<String, BTreeSet<Protection>>;
 
-/// What a node's settings protect it with. This is the format of [`FILE`].
+/// What a node's settings protect it with. This is the format of `protections.json`.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Protections {
     authorizer: bool,

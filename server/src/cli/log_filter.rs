@@ -114,7 +114,9 @@ mod tests {
             .filter(|package| package.starts_with("highwater-") && package.contains("\"tracing\""))
             .filter_map(|package| Some(package.split_once('"')?.0.replace('-', "_")))
             .filter(|name| name != "highwater_test_cluster" && name != "highwater_playground");
-        let listed = LOGGERS.iter().filter(|name| name.starts_with("highwater_"));
+        let listed = LOGGERS
+            .iter()
+            .filter(|name| name.starts_with("highwater_") && !name.contains("::"));
         assert_eq!(Vec::from_iter(logging), Vec::from_iter(listed.copied()));
     }
 }

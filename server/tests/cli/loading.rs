@@ -122,7 +122,7 @@ fn schemas_are_loaded_only_into_a_topic_that_keeps_them() {
         "produce _schemas -j",
         record,
         1,
-        &["and cleanup.policy=compact"],
+        &["--add-config cleanup.policy=compact"],
     );
     let server = broker.running.address("://");
     let compact = "configs --alter --topic _schemas --add-config cleanup.policy=compact";

@@ -329,7 +329,12 @@ fn an_applications_file_does_not_make_consume_take_the_records_of_its_group() {
     let streams = "application.id=billing\nauto.offset.reset=latest\n";
     std::fs::write(broker.dir.path().join("streams"), streams).unwrap();
     assert_eq!(broker.run("consume t -e -F streams"), "a\nb\nc\n");
-    assert_eq!(broker.run("consume t -e -g mine -F streams"), "a\nb\nc\n");
+    let output = broker.try_with("consume t -e -X group.id=mine -F streams", b"");
+    assert_eq!(output.stdout, b"a\nb\nc\n");
+    assert!(
+        stderr(&output).contains("-X auto.offset.reset=latest"),
+        "{output:?}"
+    );
 
     let tailing = "group.id=billing\nauto.offset.reset=latest\n";
     std::fs::write(broker.dir.path().join("tailing"), tailing).unwrap();

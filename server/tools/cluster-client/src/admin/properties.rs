@@ -117,6 +117,12 @@ impl ClientProperties {
         self.entries.insert(0, Property::new(key, value));
     }
 
+    /// What the file says about a property, as it is [shown](Self::shown), even if an option overrides it.
+    pub fn in_file(&self, key: &str) -> Option<&str> {
+        let found = (self.given.iter()).rfind(|it| it.key == key && it.place.is_some());
+        found.map(|it| it.written.trim())
+    }
+
     /// Forgets what the file says about a property. An option's value stays.
     pub fn remove_from_file(&mut self, key: &str) {
         for properties in [&mut self.entries, &mut self.given] {
@@ -207,6 +213,8 @@ impl ClientProperties {
         let mut unknown: Vec<&str> = self
             .keys()
             .filter(|key| !known.contains(key) && !is_provider_key(key))
+            // The login for the registry, which the file that a broker generates has for `schemas`.
+            .filter(|key| !key.starts_with("basic.auth."))
             .collect();
         unknown.sort();
         unknown.dedup();

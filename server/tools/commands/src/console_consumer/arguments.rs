@@ -14,6 +14,8 @@ use crate::error::warn;
 use crate::options::Given;
 use crate::patterns::included_topics;
 
+const RESET: &str = "auto.offset.reset";
+
 /// Options of the tool.
 #[derive(Debug, Args)]
 pub struct ConsoleConsumerArguments {
@@ -102,23 +104,23 @@ impl ConsoleConsumerArguments {
             return self.plan_with_default("earliest", Ok(properties));
         }
         // A Streams application's id is its group.
-        let key = ["group.id", "application.id"]
-            .into_iter()
-            .find(|key| properties.get(key).is_some());
-        let of_file = key.map(|key| properties.shown(key).to_owned());
+        let [group, application] =
+            ["group.id", "application.id"].map(|key| properties.in_file(key).map(str::to_owned));
         properties.remove_from_file("group.id");
-        let joined = self
-            .common
-            .group
-            .as_deref()
-            .or(properties.get("group.id"))
-            .map(str::to_owned);
-        if let Some(group) = of_file.filter(|group| Some(group) != joined.as_ref()) {
-            // It says where that group begins: with `latest`, `-e` would print nothing.
-            properties.remove_from_file("auto.offset.reset");
-            if joined.is_none() && key == Some("group.id") {
+        let joined = self.common.group.as_deref().or(properties.get("group.id"));
+        if let (Some(group), None) = (&group, joined) {
+            warn(&format!(
+                "Reading without a group. To join the file's group and commit its offsets, add -g {group}."
+            ));
+        }
+        // It says where that group begins: with `latest`, `-e` would print nothing.
+        if let Some(other) = group.or(application).filter(|it| Some(&**it) != joined)
+            && let Some(reset) = properties.in_file(RESET).map(str::to_owned)
+        {
+            properties.remove_from_file(RESET);
+            if reset != "earliest" && start.is_none() && properties.get(RESET).is_none() {
                 warn(&format!(
-                    "Reading without a group. To join the file's group and commit its offsets, add -g {group}."
+                    "The file's {RESET} is for the group {other}. To use it here, add -X {RESET}={reset}."
                 ));
             }
         }

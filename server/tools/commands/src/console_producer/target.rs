@@ -89,10 +89,14 @@ impl Work {
         let deletes =
             |(name, value): &(String, String)| name == "cleanup.policy" && value != "compact";
         ensure!(
-            self.arguments.topic != TOPIC
-                || (target.partitions == 1 && !configs.iter().any(deletes)),
-            "{TOPIC} must have one partition and cleanup.policy=compact, or schemas are lost. If it is empty, delete it, \
-             and create it with --partitions 1 --config cleanup.policy=compact."
+            self.arguments.topic != TOPIC || target.partitions == 1,
+            "No registry can use {TOPIC} unless it has one partition. If it is empty, delete it, and create it with \
+             --partitions 1 --config cleanup.policy=compact."
+        );
+        ensure!(
+            self.arguments.topic != TOPIC || !configs.iter().any(deletes),
+            "Retention would delete the schemas in {TOPIC}. First run `highwater configs --bootstrap-server HOST:PORT \
+             --alter --topic {TOPIC} --add-config cleanup.policy=compact`."
         );
         target.configure(
             configs.iter().map(|(name, value)| (&**name, &**value)),

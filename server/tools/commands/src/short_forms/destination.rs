@@ -121,7 +121,7 @@ impl Sources {
             && self.servers_of_file().is_disjoint(&given.set())
         {
             bail!(
-                "The client properties name the registry {registry}, which may not be that of {given}. Choose the registry with --registry."
+                "The client properties name the registry {registry}, which may not be that of {given}. Name the registry with --registry URL, in place of the brokers."
             );
         }
         Ok(self.file.registry.as_ref())

@@ -132,11 +132,10 @@ fn a_broker_has_caught_up_when_it_is_back_in_sync_whoever_is_down_then() {
     nodes.kill(1);
     nodes.set_throttle("--delete-config leader.replication.throttled.rate");
     nodes.until_probe(2, "/caught-up", "200 caught up");
-    assert!(
-        nodes
-            .tool("topics --describe --topic t")
-            .contains("Isr: 0,2")
-    );
+    // Broker 1 may not be fenced yet.
+    let described = nodes.tool("topics --describe --topic t");
+    let is_in_sync = described.contains("Isr: 0,2") || described.contains("Isr: 0,1,2");
+    assert!(is_in_sync, "{described}");
     assert_eq!(nodes.probe(0, "/caught-up"), "200 caught up");
     nodes.kill(0);
     assert_eq!(nodes.probe(2, "/caught-up"), "200 caught up");

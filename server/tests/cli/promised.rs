@@ -122,7 +122,8 @@ fn the_loggers() -> Outcome {
     run("topics --create --topic t")?;
     run("acls --add --deny-principal User:ANONYMOUS --operation All --topic t")?;
     until("the topic is denied", || {
-        run("topics --describe --topic t").is_err()
+        // It names the topic. A list of all topics leaves it out without a line.
+        run("consume t -e").is_err()
     });
     // No request has a negative length.
     TcpStream::connect(node.address("PLAINTEXT://"))?.write_all(&[0xff; 8])?;

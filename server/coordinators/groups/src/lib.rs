@@ -6,7 +6,7 @@
 //!
 //! - [`runtime`]: [`GroupCoordinator`], which runs requests on the shards that [`highwater_coordinator`] loads and
 //!   stores;
-//! - [`state`]: [`GroupShard`], all groups of one partition as a state machine without I/O, clock and randomness. Time
+//! - [`state`]: `GroupShard`, all groups of one partition as a state machine without I/O, clock and randomness. Time
 //!   and names of new members are arguments; replies to parked requests and records to append are return values;
 //! - [`records`]: the keys and values of `__consumer_offsets` in Kafka's own encoding.
 //!

@@ -61,7 +61,7 @@ pub(crate) struct Effects {
 #[derive(Debug)]
 pub enum Action {
     /// A topic search to run in the background; the result goes to
-    /// [`GroupShard::on_regexes_matched`](super::GroupShard::on_regexes_matched).
+    /// `GroupShard::on_regexes_matched`.
     Search(RegexSearch),
     /// A new epoch of a consumer group is committed.
     CountRebalance,
@@ -120,7 +120,7 @@ pub struct Append {
     /// Empty for [`AfterAppend::Changes`], where each change has its own.
     pub records: Vec<GroupRecord>,
     /// What happens once the records are committed or have failed. The append is passed back through
-    /// [`GroupShard::on_appended`](super::GroupShard::on_appended).
+    /// `GroupShard::on_appended`.
     pub then: AfterAppend,
 }
 

@@ -1,8 +1,8 @@
 //! All groups of one `__consumer_offsets` partition as a state machine.
 //!
 //! Nothing here waits, reads a clock or draws a random number. Every operation takes [`Now`], and returns its
-//! [`Effects`]: answers to requests that were parked under a [`ReplyToken`], and records to append. The caller appends
-//! them in that order and reports each result through [`GroupShard::on_appended`].
+//! `Effects`: answers to requests that were parked under a [`ReplyToken`], and records to append. The caller appends
+//! them in that order and reports each result through `GroupShard::on_appended`.
 //!
 //! Groups change when their records are appended, so that the next request builds on them, and change back if the
 //! append is refused. Answers wait for the commit, and so do readers: offsets and descriptions show only what is

@@ -99,7 +99,7 @@ impl BrokerLifecycle {
         self.state.subscribe()
     }
 
-    /// See [`Lifecycle::session_end_ms`]; with word of each change.
+    /// See `Lifecycle::session_end_ms`; with word of each change.
     pub fn session_end(&self) -> watch::Receiver<Option<Instant>> {
         self.session_end.subscribe()
     }

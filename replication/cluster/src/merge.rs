@@ -40,7 +40,7 @@ impl PartitionImage {
         Ok(())
     }
 
-    /// The log directory of the replica on `broker`; [`UNASSIGNED_DIRECTORY`] if the metadata has
+    /// The log directory of the replica on `broker`; `UNASSIGNED_DIRECTORY` if the metadata has
     /// none.
     pub fn directory_of(&self, broker: BrokerId) -> Uuid {
         let position = self.replicas.iter().position(|id| *id == broker);

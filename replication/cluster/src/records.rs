@@ -140,7 +140,7 @@ record_struct! {
         topic_id: Uuid = Uuid::nil(), since 0;
         /// New in-sync replicas.
         isr: Option<Vec<i32>> = None, since 0, tag 0;
-        /// New leader, -1 for none, [`NO_LEADER_CHANGE`] to keep it. Any other value raises the leader epoch.
+        /// New leader, -1 for none, `NO_LEADER_CHANGE` to keep it. Any other value raises the leader epoch.
         leader: i32 = NO_LEADER_CHANGE, since 0, tag 1;
         /// New assignment.
         replicas: Option<Vec<i32>> = None, since 0, tag 2;

@@ -1,7 +1,7 @@
 //! `acks` and `min.insync.replicas`: when a produce may be appended, and when it is committed.
 //!
 //! An `acks=all` produce can lack in-sync replicas at two points. Before the append
-//! ([`admit_append`]) it is refused and nothing is written. After the append ([`commit_status`])
+//! (`admit_append`) it is refused and nothing is written. After the append ([`commit_status`])
 //! the producer gets an error too, but the records stay in the log.
 
 /// What the producer asked to wait for.

@@ -66,7 +66,7 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     soon.unwrap_or_else(|| run(|| mutex.lock()))
 }
 
-/// Whether `mutex` stays taken for [`BRIEF_HOLD`], which this waits to see.
+/// Whether `mutex` stays taken for `BRIEF_HOLD`, which this waits to see.
 ///
 /// While no thread is in [`run`], the answer is no without that wait, because callers would queue twice for a lock that
 /// is merely busy. If its holder waits for the disk unannounced, the first caller of [`lock`] reveals that.

@@ -317,7 +317,7 @@ impl Log {
         self.location.load().log_dir.calls.begin()
     }
 
-    /// The id of the partition's topic; `None` until [`Log::set_topic_id`] or `partition.metadata` has supplied it.
+    /// The id of the partition's topic; `None` until `Log::set_topic_id` or `partition.metadata` has supplied it.
     pub fn topic_id(&self) -> Option<TopicId> {
         *self.topic_id.lock()
     }

@@ -1,7 +1,7 @@
 //! All of a broker's logs: loading, creating, moving and deleting them, their checkpoints, and their periodic work.
 //!
 //! The manager has no timers. The server calls [`LogManager::run_flush`], [`LogManager::run_retention`],
-//! [`LogManager::run_cleaner`], [`LogManager::write_checkpoints`] and [`LogManager::delete_renamed`] at their
+//! `LogManager::run_cleaner`, [`LogManager::write_checkpoints`] and [`LogManager::delete_renamed`] at their
 //! intervals.
 //!
 //! # Invariants

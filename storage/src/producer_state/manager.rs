@@ -29,7 +29,7 @@ pub enum SequenceCheck {
     /// It is there already: answer with the original's offsets and timestamp, append nothing.
     Duplicate(BatchMetadata),
     /// It may be one of the producer's last batches that the snapshot did not hold: show the scan the
-    /// log, give it to [`ProducerStateManager::complete_history`], and check again.
+    /// log, give it to `ProducerStateManager::complete_history`, and check again.
     NeedsHistory(HistoryScan),
 }
 

@@ -179,7 +179,7 @@ pub struct Acl {
     pub resource_name: String,
     /// Whether `resource_name` is a name or a prefix.
     pub pattern_type: PatternType,
-    /// Like `User:alice`, or [`WILDCARD_PRINCIPAL`].
+    /// Like `User:alice`, or `WILDCARD_PRINCIPAL`.
     pub principal: String,
     /// [`WILDCARD`], an address as Java writes it, or a subnet like `10.0.0.0/8` (KIP-1276).
     pub host: String,

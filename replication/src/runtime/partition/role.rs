@@ -95,7 +95,7 @@ pub(crate) enum FetcherChange {
 
 impl Partition {
     /// Creates a replica that is neither leader nor follower yet, over an opened `log` that is
-    /// already configured with the topic's `settings`. Call [`become_as`](Self::become_as) next,
+    /// already configured with the topic's `settings`. Call `become_as` next,
     /// which gives it its role.
     #[must_use]
     pub fn new(

@@ -1,6 +1,6 @@
 //! Kafka's `StandardAuthorizer` (KIP-801): which rights each request needs, and whether its client has them.
 //!
-//! [`TABLE`] has the operations of every API. A handler names only a [`Resource`], and the [`Authorizer`] takes the
+//! `TABLE` has the operations of every API. A handler names only a [`Resource`], and the [`Authorizer`] takes the
 //! operation from the line of the request's API. What the table does not have is denied.
 
 mod audit;

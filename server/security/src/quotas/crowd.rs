@@ -61,7 +61,7 @@ impl<T> Crowd<T> {
         first.map(|(_, found)| found)
     }
 
-    /// Takes out [the first to go](Self::first_to_go) if there are more than `limit`.
+    /// Takes out the first to go if there are more than `limit`.
     pub fn displace_above(&mut self, limit: usize) -> Option<T> {
         if self.size <= limit {
             return None;

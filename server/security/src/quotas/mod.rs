@@ -1,6 +1,6 @@
 //! Client quotas, computed as Apache Kafka computes them.
 //!
-//! [`QuotaRules`] says which limit a client has and who shares it, [`Rate`] and [`TokenBucket`] say how long a client
+//! [`QuotaRules`] says which limit a client has and who shares it, [`Rate`] and `TokenBucket` say how long a client
 //! that is above it has to wait, and [`ClientQuotas`] keeps what each has used. [`Crowd`] is for
 //! connections that are nobody's yet.
 

@@ -49,7 +49,7 @@ impl ProducerStateManager {
         }
     }
 
-    /// The state as a snapshot at [`ProducerStateManager::map_end_offset`], by producer id.
+    /// The state as a snapshot at `ProducerStateManager::map_end_offset`, by producer id.
     pub fn snapshot(&self) -> ProducerSnapshot {
         let all = self.producers.iter().chain(&self.evicted.waiting);
         let mut entries = Vec::from_iter(all.map(|(id, entry)| SnapshotEntry::of(*id, entry)));

@@ -58,7 +58,7 @@ pub enum Re2Error {
     /// The last character begins an escape.
     #[error("trailing backslash at end of expression")]
     TrailingBackslash,
-    /// Above [`MAX_SIZE`]. RE2/J has no such limit.
+    /// Above `MAX_SIZE`. RE2/J has no such limit.
     #[error("expression too large")]
     TooLarge,
     /// Above [`MAX_DEPTH`]. RE2/J has no such limit.

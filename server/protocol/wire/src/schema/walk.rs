@@ -54,7 +54,7 @@ pub trait Visitor<'a>: Sized {
         Ok(i8::from_be_bytes(reader.array()?) >= 0)
     }
 
-    /// Reads the count of an array, and each element with [`walk_value`].
+    /// Reads the count of an array, and each element with `walk_value`.
     fn read_array(
         &mut self,
         field: &'static Field,

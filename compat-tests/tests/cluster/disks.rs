@@ -171,8 +171,10 @@ fn a_leader_whose_log_directory_fails_hands_over_and_returns_after_a_restart() {
             ])
         );
         let mut connection = cluster.connect(2).unwrap();
-        assert_eq!(produce_all(&mut connection, &topic, "after"), 1 + taken);
-        end_on(cluster, 2, &topic, taken + 2);
+        // If the broker has noticed the loss between an append and its commit, the followers can have the refused batch.
+        let after = produce_all(&mut connection, &topic, "after");
+        assert!([1, 2].contains(&(after - taken)), "{after} after {taken}");
+        end_on(cluster, 2, &topic, after + 1);
         // What lies in the other directory goes on.
         let other = topic_in(
             &directories.folder.path().join("first"),
@@ -191,8 +193,8 @@ fn a_leader_whose_log_directory_fails_hands_over_and_returns_after_a_restart() {
         cluster.wait_for_partition(&topic, 0, "1 is back", |view| {
             view.leader == 2 && view.isr == [1, 2, 3] && view.offline.is_empty()
         });
-        assert_eq!(produce_all(&mut connection, &topic, "together"), taken + 2);
-        end_on(cluster, 1, &topic, taken + 3);
+        assert_eq!(produce_all(&mut connection, &topic, "together"), after + 1);
+        end_on(cluster, 1, &topic, after + 2);
         assert_eq!(
             directories_of(cluster, 1, &topic),
             BTreeMap::from([

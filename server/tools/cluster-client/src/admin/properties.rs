@@ -36,6 +36,9 @@ const AT_LEAST_ONE: &[&str] = &[
 
 /// Properties that all clients in this crate support.
 const KNOWN: &[&str] = &[
+    // The login for the registry, which the file that a broker generates has for `schemas`.
+    "basic.auth.credentials.source",
+    "basic.auth.user.info",
     "bootstrap.servers",
     "client.id",
     "default.api.timeout.ms",
@@ -213,8 +216,6 @@ impl ClientProperties {
         let mut unknown: Vec<&str> = self
             .keys()
             .filter(|key| !known.contains(key) && !is_provider_key(key))
-            // The login for the registry, which the file that a broker generates has for `schemas`.
-            .filter(|key| !key.starts_with("basic.auth."))
             .collect();
         unknown.sort();
         unknown.dedup();

@@ -61,20 +61,10 @@ impl LogManager {
         self.take_away(partitions, now_ms, Removal::Deleted)
     }
 
-    /// Closes the log and renames its directory to `….<unique>-stray`, as Apache Kafka does with a
-    /// log that belongs to no partition of this broker. Nothing is ever deleted there.
+    /// Closes the logs and renames their directories to `….<unique>-stray`, as Apache Kafka does with a log that
+    /// belongs to no partition of this broker. Nothing is ever deleted there.
     ///
-    /// # Errors
-    /// Those of [`LogManager::delete_all`].
-    pub fn set_aside(
-        &self,
-        topic_partition: &TopicPartition,
-        now_ms: i64,
-    ) -> Result<(), StorageError> {
-        first(self.set_aside_all(slice::from_ref(topic_partition), now_ms))
-    }
-
-    /// As [`LogManager::set_aside`] of each, but writes every checkpoint only once. Returns the errors.
+    /// Returns the errors that [`LogManager::delete_all`] does.
     #[must_use]
     pub fn set_aside_all(&self, partitions: &[TopicPartition], now_ms: i64) -> Failures {
         self.take_away(partitions, now_ms, Removal::Stray)
@@ -205,9 +195,4 @@ impl LogManager {
         log.abandon();
         Some(log.config().file_delete_delay_ms)
     }
-}
-
-/// The first of the `failures` as an error, or `Ok` if there is none.
-fn first(failures: Failures) -> Result<(), StorageError> {
-    failures.into_values().next().map_or(Ok(()), Err)
 }

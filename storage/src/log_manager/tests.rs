@@ -28,6 +28,11 @@ impl LogManager {
         let mut failures = self.delete_all(std::slice::from_ref(name), now_ms);
         failures.remove(name).map_or(Ok(()), Err)
     }
+
+    pub(crate) fn set_aside(&self, name: &TopicPartition, now_ms: i64) -> Result<(), StorageError> {
+        let mut failures = self.set_aside_all(std::slice::from_ref(name), now_ms);
+        failures.remove(name).map_or(Ok(()), Err)
+    }
 }
 
 fn change_settings(logs: &LogManager, change: impl FnOnce(&mut LogManagerSettings)) {

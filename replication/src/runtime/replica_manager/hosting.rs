@@ -2,6 +2,7 @@
 //! their roles.
 
 use std::collections::BTreeSet;
+use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -200,7 +201,11 @@ impl ReplicaManager {
             // The log belongs to an earlier topic of this name, whose deletion this broker has not
             // seen.
             Err(StorageError::InconsistentTopicId { .. }) => {
-                self.logs.set_aside(&topic_partition, now_ms)?;
+                let mut failures =
+                    (self.logs).set_aside_all(slice::from_ref(&topic_partition), now_ms);
+                if let Some(error) = failures.remove(&topic_partition) {
+                    return Err(error.into());
+                }
                 create()?
             }
             other => other?,

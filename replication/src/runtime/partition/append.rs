@@ -28,10 +28,27 @@ pub struct AppendOptions {
     pub origin: AppendOrigin,
     /// What the batch's transaction has to pass.
     pub check: TxnCheck,
-    /// The only leader epoch in which to append: that in which a coordinator or a conditional writer has read the log.
-    pub leader_epoch: Option<LeaderEpoch>,
-    /// Where in the log the batch has to enter.
-    pub condition: Option<Condition>,
+    pub place: AppendPlace,
+}
+
+/// Where a batch may enter the log.
+#[derive(Debug, Clone, Copy)]
+pub enum AppendPlace {
+    Anywhere,
+    /// Only in the leader epoch in which a coordinator has read the log.
+    InEpoch(LeaderEpoch),
+    /// Only at the offset, and in the leader epoch, of a conditional append.
+    At(Condition),
+}
+
+impl AppendPlace {
+    fn leader_epoch(self) -> Option<LeaderEpoch> {
+        match self {
+            Self::Anywhere => None,
+            Self::InEpoch(epoch) => Some(epoch),
+            Self::At(condition) => Some(condition.leader_epoch),
+        }
+    }
 }
 
 impl AppendOptions {
@@ -42,8 +59,7 @@ impl AppendOptions {
             acks,
             origin: AppendOrigin::Client,
             check: TxnCheck::None,
-            leader_epoch: None,
-            condition: None,
+            place: AppendPlace::Anywhere,
         }
     }
 }
@@ -79,24 +95,19 @@ impl Partition {
         now_ms: i64,
     ) -> Result<Appended, PartitionError> {
         // Validation may wait for the disk.
-        self.check_leader(options.leader_epoch)?;
+        self.check_leader(options.place.leader_epoch())?;
         let validated = (self.log).validate(records, options.origin, now_ms, Effort::Unlimited);
-        let batch = validated.map(|it| it.expect("an unlimited effort waits for its turn"));
-        let mut appended = None;
-        let mut keep = |it| appended = Some(it);
-        match batch {
-            Ok(batch) => self.append_validated(Ok(&[batch]), options, now_ms, &mut keep)?,
-            Err(error) => self.append_validated(Err(error), options, now_ms, &mut keep)?,
-        }
-        Ok(appended.expect("the first batch is appended or refused"))
+        let batch = validated.map(|it| [it.expect("an unlimited effort waits for its turn")]);
+        let mut appended = self.append_validated(batch, options, now_ms)?;
+        Ok((appended.next()).expect("the first batch is appended or refused"))
     }
 
     /// Appends batches as the leader, and advances the high watermark if no follower has to be
     /// waited for. They were validated beforehand, so that the role lock is not held while they are
     /// decompressed.
     ///
-    /// It appends the first batch and as many more as the log writes together with it, and calls
-    /// `on_appended` for each. Even with `acks=1` that result may have a flush to wait for.
+    /// It appends the first batch and as many more as the log writes together with it, and returns
+    /// a result for each. Even with `acks=1` that result may have a flush to wait for.
     ///
     /// # Errors
     /// Not the leader, or not in the epoch of the `options`; too few in-sync replicas for
@@ -105,46 +116,46 @@ impl Partition {
     /// would take a valid batch, so that errors such as "not the leader" come first.
     pub fn append_validated(
         self: &Arc<Self>,
-        batches: Result<&[ValidatedBatch], AppendError>,
+        batches: Result<impl AsRef<[ValidatedBatch]>, AppendError>,
         options: AppendOptions,
         now_ms: i64,
-        on_appended: &mut dyn FnMut(Appended),
-    ) -> Result<(), PartitionError> {
+    ) -> Result<impl Iterator<Item = Appended>, PartitionError> {
         let AppendOptions {
             acks,
             origin,
             check,
-            leader_epoch,
-            condition,
+            place,
         } = options;
         // A coordinator has its own time limit, and would take the refusal for the end of its epoch.
         if origin == AppendOrigin::Client {
             self.check_not_cut_off()?;
         }
-        let all = batches.as_deref().unwrap_or_default();
+        let all = batches.as_ref().map_or(&[][..], AsRef::as_ref);
         let bytes = all.iter().map(ValidatedBatch::size_in_bytes).sum();
-        let (infos, progress) = self.append_with(leader_epoch, acks, bytes, |leader| {
+        let (infos, progress) = self.append_with(place.leader_epoch(), acks, bytes, |leader| {
             let (log, batches) = (&self.log, batches?);
             if origin == AppendOrigin::Client {
                 self.check_room_on_followers()?;
             }
-            if let Some(condition) = &condition
+            if let AppendPlace::At(condition) = &place
                 && !(leader.turns).admit(condition, log.log_end_offset(), self.context.now_ms())
             {
                 return Err(PartitionError::ConditionNotMet);
             }
-            let infos =
-                log.append_validated(batches, leader.leader_epoch(), origin, check, now_ms)?;
+            let infos = log.append_validated(
+                batches.as_ref(),
+                leader.leader_epoch(),
+                origin,
+                check,
+                now_ms,
+            )?;
             if !leader.followers().is_empty() {
                 self.update_backlog(Some(leader), infos.iter().map(|it| it.size_bytes).sum());
             }
             Ok(infos)
         })?;
         self.traffic.on_appended(&infos);
-        for info in infos {
-            on_appended(self.appended(info, acks, progress));
-        }
-        Ok(())
+        Ok((infos.into_iter()).map(move |info| self.appended(info, acks, progress)))
     }
 
     /// Whether the role lock is held for more than a moment, as during a slow segment roll. An

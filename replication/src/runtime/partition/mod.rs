@@ -37,7 +37,7 @@ mod room;
 mod standing;
 pub(super) mod view;
 
-pub use append::{AppendOptions, Appended};
+pub use append::{AppendOptions, AppendPlace, Appended};
 pub use at_end::ReportedOffsets;
 pub(crate) use follow::{FollowError, FollowerAppend};
 pub use idle::IdleWatch;

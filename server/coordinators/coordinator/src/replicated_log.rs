@@ -7,7 +7,7 @@ use futures_util::future::FutureExt;
 use highwater_error_code::ErrorCode;
 use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::runtime::error::PartitionError;
-use highwater_replication::runtime::partition::{AppendOptions, Partition, RoleView};
+use highwater_replication::runtime::partition::{AppendOptions, AppendPlace, Partition, RoleView};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{BatchHeader, Batches, Record, RecordReader, verify_crc};
@@ -93,7 +93,7 @@ impl ReplicatedLog {
         let options = AppendOptions {
             origin,
             check,
-            leader_epoch: Some(LeaderEpoch(leader_epoch)),
+            place: AppendPlace::InEpoch(LeaderEpoch(leader_epoch)),
             ..AppendOptions::new(Acks::All)
         };
         let appended = partition.append_as_leader(batch, options, now_ms);

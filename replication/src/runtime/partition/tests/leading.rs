@@ -317,7 +317,7 @@ fn a_coordinator_appends_in_its_own_epoch_only() {
     let append = |epoch| {
         let options = AppendOptions {
             origin: highwater_storage::AppendOrigin::Coordinator,
-            leader_epoch: Some(LeaderEpoch(epoch)),
+            place: AppendPlace::InEpoch(LeaderEpoch(epoch)),
             ..AppendOptions::new(Acks::All)
         };
         (fixture.partition).append_as_leader(&batch(0, -1, 1), options, NOW_MS)

@@ -11,7 +11,7 @@ use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::commit_wait::CommitWait;
 use highwater_replication::runtime::error::PartitionError;
-use highwater_replication::runtime::partition::{AppendOptions, Appended, Partition};
+use highwater_replication::runtime::partition::{AppendOptions, AppendPlace, Appended, Partition};
 use highwater_replication::state::commit::Acks;
 use highwater_storage::record_batch::{
     EXPENSIVE_COST, EXTREME_COST, Effort, ValidatedBatch, inflating_cost,
@@ -255,17 +255,12 @@ impl Appending {
             let partition = &admitted.partition;
             let options = AppendOptions {
                 check: admitted.check,
-                leader_epoch: Some(condition.leader_epoch),
-                condition: Some(*condition),
+                place: AppendPlace::At(*condition),
                 ..AppendOptions::new(Acks::All)
             };
             let mut settle = |outcome| self.settle(part, ctx, admitted.entry, outcome);
-            let appended = batch.map_err(Into::into).and_then(|batch| {
-                let mut on_appended = |appended| settle(Ok(appended));
-                partition.append_validated(Ok(&[batch]), options, clock::now_ms(), &mut on_appended)
-            });
-            match appended {
-                Ok(()) => {}
+            match partition.append_validated(batch.map(|it| [it]), options, clock::now_ms()) {
+                Ok(appended) => appended.map(Ok).for_each(settle),
                 Err(PartitionError::ConditionNotMet) => settle(Err(CONFLICT.into())),
                 Err(error) => settle(Err(Refusal::of_append(part, partition, error))),
             }
@@ -413,23 +408,25 @@ pub(super) fn append_together(
             };
             let leading = batches.as_ref().ok().and_then(|all| all.first());
             let codec = leading.and_then(|batch| batch.header().compression().ok());
-            let mut on_appended = |appended: Appended| {
-                (part.readers).on_written(ctx, partition, &appended.info, codec, now_ms);
-                let records = appended.info.last_offset - appended.info.base_offset + 1;
-                ctx.on_written(&partition.topic_partition().topic, records);
-                settle(Ok(appended));
-            };
             let options = AppendOptions {
                 check: first.check,
                 ..AppendOptions::new(first.acks)
             };
             let appended = turn.and_then(|()| {
                 partition
-                    .append_validated(batches, options, now_ms, &mut on_appended)
+                    .append_validated(batches, options, now_ms)
                     .map_err(|error| Refusal::of_append(part, partition, error))
             });
-            if let Err(refusal) = appended {
-                settle(Err(refusal));
+            match appended {
+                Ok(all) => {
+                    for appended in all {
+                        (part.readers).on_written(ctx, partition, &appended.info, codec, now_ms);
+                        let records = appended.info.last_offset - appended.info.base_offset + 1;
+                        ctx.on_written(&partition.topic_partition().topic, records);
+                        settle(Ok(appended));
+                    }
+                }
+                Err(refusal) => settle(Err(refusal)),
             }
             debug_assert!(
                 taken > 0,

@@ -123,6 +123,23 @@ fn a_transaction_of_version_1_waits_for_a_marker_on_its_way_to_a_former_leader()
 }
 
 #[test]
+fn a_marker_is_confirmed_only_when_it_is_committed() {
+    let options = ClusterOptions::new().with_controller_apart();
+    for_highwater_cluster(&options, |cluster| {
+        cluster.create_topic("t", &[&[1, 2]], &[("min.insync.replicas", "1")]);
+        let mut coordinator = TxnProducer::coordinator(&mut cluster.connect(1).unwrap(), ID);
+        let producer = TxnProducer::start(&mut coordinator, ID);
+        let mut leader = cluster.connect(1).unwrap();
+        // The high watermark stands still until this follower has left the ISR.
+        cluster.kill(2).unwrap();
+        let written = leader.call(1, &producer.abort_marker("t", 0, 0)).unwrap();
+        let error_code = written.markers[0].topics[0].partitions[0].error_code;
+        leader.send(12, &read_committed("t", 0)).unwrap();
+        assert_eq!((error_code, stable_offset(&mut leader)), (code::NONE, 1));
+    });
+}
+
+#[test]
 fn a_marker_that_was_given_up_does_not_end_the_next_transaction() {
     for_highwater_cluster(&ClusterOptions::new(), |cluster| {
         cluster.create_topic("t", &[&[1]], &[]);

@@ -9,12 +9,16 @@
 //! + what replaces it; $on is the defect's switch and $old is the replaced text
 //! ```
 //!
-//! Without a function the whole file is searched. Without `-` the text goes to the start of the function's body.
+//! With `seeds: 100 of hung-disk`, each seed plays that everyday event. Without a function the whole file is searched.
+//! Without `-` the text goes to the start of the function's body.
 
 use std::ops::Range;
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Error, Result, bail, ensure};
+use clap::ValueEnum as _;
+
+use crate::acts::everyday::Event;
 
 /// The environment variable that names the defects which are on, with commas between them. Only a patched build reads it.
 pub(super) const SWITCH: &str = "SIMULATION_DEFECT";
@@ -24,6 +28,8 @@ pub(super) struct Defect {
     pub(super) description: String,
     /// It must be found within so many.
     pub(super) seeds: u64,
+    /// The event that these seeds play, if only one reaches the defect.
+    pub(super) event: Option<Event>,
     pub(super) edits: Vec<Edit>,
 }
 
@@ -40,10 +46,12 @@ impl Defect {
     pub(super) fn parse(name: &str, text: &str) -> Result<Self> {
         let mut lines = text.lines().filter(|line| !line.trim().is_empty());
         let description = lines.next().context("it is empty")?.to_owned();
-        let seeds = lines
-            .next()
-            .and_then(|line| line.strip_prefix("seeds: ")?.parse().ok());
-        let seeds = seeds.context("the second line must be `seeds: NUMBER`")?;
+        let limit = lines.next().and_then(|line| line.strip_prefix("seeds: "));
+        let limit = limit.context("the second line must be `seeds: NUMBER`")?;
+        let (seeds, event) = limit.split_once(" of ").unzip();
+        let seeds = (seeds.unwrap_or(limit).parse()).context("the number of seeds")?;
+        let event = event.map(|name| Event::from_str(name, false));
+        let event = event.transpose().map_err(Error::msg)?;
         ensure!(text.contains("$on"), "no edit uses the switch $on");
         let switch = format!(
             "({{ static ON: std::sync::OnceLock<bool> = std::sync::OnceLock::new(); \
@@ -71,6 +79,7 @@ impl Defect {
             name: name.to_owned(),
             description,
             seeds,
+            event,
             edits,
         })
     }
@@ -144,6 +153,17 @@ mod tests {
             patched("@ x.rs two\n+ c();").unwrap(),
             SOURCE.replace("two() {", "two() { c();")
         );
+    }
+
+    #[test]
+    fn the_seeds_may_be_those_of_an_event() {
+        let limit = |text: &str| {
+            let defect = Defect::parse("name", &format!("Text.\nseeds: {text}\n@ x.rs\n+ $on"));
+            defect.map(|it| (it.seeds, it.event)).ok()
+        };
+        assert_eq!(limit("7"), Some((7, None)));
+        assert_eq!(limit("7 of hung-disk"), Some((7, Some(Event::HungDisk))));
+        assert_eq!(limit("7 of hung disk"), None);
     }
 
     #[test]

@@ -47,13 +47,8 @@ pub(crate) fn run(
         "{:34} within  found in  first seed  invariant",
         "defect"
     ));
-    let failure = |seed, names: &[&str]| {
-        let mut command = Command::new(&program);
-        let command = command.env(SWITCH, names.join(","));
-        Ok(runner::run_seed(command, seed, Options::default())?.failure)
-    };
     let mut found = 0;
-    let report = |search: &Search<'_>| {
+    let mut report = |search: &Search<'_>| {
         let Search { defect, finds, .. } = search;
         let rate = format!("{}/{}", finds.len(), search.seeds_run);
         let result = match finds.first() {
@@ -66,9 +61,21 @@ pub(crate) fn run(
         ));
         found += usize::from(!finds.is_empty());
     };
-    search::run(&defects, from, finds.get(), jobs, &failure, report)?;
+    defects.sort_by_key(|defect| defect.event.map(|event| event.to_string()));
+    for group in defects.chunk_by(|one, other| one.event == other.event) {
+        let options = Options {
+            event: group[0].event,
+            ..Options::default()
+        };
+        let failure = |seed, names: &[&str]| {
+            let mut command = Command::new(&program);
+            let command = command.env(SWITCH, names.join(","));
+            Ok(runner::run_seed(command, seed, options)?.failure)
+        };
+        search::run(group, from, finds.get(), jobs, &failure, &mut report)?;
+    }
     print(&format!(
-        "Found {found} of {}. For a story: {SWITCH}=NAME {} --seed N",
+        "Found {found} of {}. For a story: {SWITCH}=NAME {} --seed N [--event EVENT]",
         defects.len(),
         program.display()
     ));

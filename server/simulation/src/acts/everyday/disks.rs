@@ -48,9 +48,13 @@ pub(super) fn many_partitions(cluster: &Cluster, rng: &mut Rng) {
 pub(super) fn hung(cluster: &Cluster, rng: &mut Rng) {
     let id = pick(cluster, rng, |_| true);
     let (node, bystander) = (cluster.node(id), Bystander::new(cluster, Some(id), rng));
-    // One folder leaves a network thread to send heartbeats, so that only the watchdog notices.
-    let is_one_folder = node.plan.is_broker && rng.bool();
-    let part = if is_one_folder { "bystander0-0" } else { "" };
+    // One folder leaves a network thread to send heartbeats, so that only the watchdog notices. The folders of all the
+    // bystander's partitions take every network thread, but spare the metadata log.
+    let part = if node.plan.is_broker {
+        one_of(rng, &["", "bystander0-0", "bystander"])
+    } else {
+        ""
+    };
     node.allow_failure();
     cluster.exposure.while_hindered(&[id], || {
         bystander.writes_during(|| {

@@ -5,8 +5,8 @@ use std::time::Duration;
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
 use compat_tests::process::eventually;
 use compat_tests::raw::{
-    Connection, ShareSession, TxnProducer, code, fetch_partition, fetch_request, group_id,
-    produce_request, s,
+    Connection, ShareSession, TxnProducer, code, encode_frame, fetch_partition, fetch_request,
+    group_id, produce_request, s,
 };
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::{
@@ -164,6 +164,24 @@ fn an_isolated_leader_serves_what_is_committed_and_sends_its_clients_away() {
             (reply.error_code == code::NONE).then_some(())
         });
         assert_eq!(reader.join().unwrap(), ["first", "second"]);
+    });
+}
+
+#[test]
+fn an_isolated_leader_closes_the_connection_of_a_producer_however_its_requests_arrive() {
+    for_highwater_cluster(&options(), |cluster| {
+        let mut connections = [(1, start(cluster)), (2, cluster.connect(1).unwrap())];
+        let network = cluster.network().unwrap();
+        network.partition(&[1], &[2, 3, CONTROLLER]);
+        let request = produce_request(TOPIC, vec![(0, one("refused"))]).with_acks(1);
+        let frame = encode_frame(9, 0, &request).unwrap();
+        for (at_once, connection) in &mut connections {
+            eventually(Cluster::PATIENCE, "the connection is closed", || {
+                connection.write(&frame.repeat(*at_once)).unwrap();
+                let mut replies = (0..*at_once).map(|_| connection.read_frame().unwrap());
+                replies.any(|reply| reply.is_none()).then_some(())
+            });
+        }
     });
 }
 

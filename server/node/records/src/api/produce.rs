@@ -88,8 +88,7 @@ fn request_bytes(ctx: &RequestContext, body: &Bytes) -> usize {
 /// Handles a Produce request. It is appended on this thread, unless it has to wait for its topics, for its
 /// transaction's coordinator, or for the validation of an expensive batch.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest) -> Dispatched {
-    let is_for_cut_off_leader = || admission::names_only_cut_off_leaders(part, ctx, &request);
-    if let Some(close) = close_if_stranded(&part.replicas, ctx, is_for_cut_off_leader) {
+    if let Some(close) = close_if_cut_off(part, ctx, &request) {
         return close.into();
     }
     let is_known = is_known(part, ctx, &request);
@@ -101,6 +100,16 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest
         None => reply(part, ctx, request.timeout_ms, appending).into(),
         Some(expensive) => finish_later(part, ctx, request, appending, expensive),
     }
+}
+
+/// Closes the connection of a producer that keeps writing to a leader that is cut off.
+fn close_if_cut_off(
+    part: &RecordsPart,
+    ctx: &RequestContext,
+    request: &ProduceRequest,
+) -> Option<Reply> {
+    let is_for_cut_off_leader = || admission::names_only_cut_off_leaders(part, ctx, request);
+    close_if_stranded(&part.replicas, ctx, is_for_cut_off_leader)
 }
 
 /// Returns a future that handles `request` from the start: it waits briefly for the topics unless `is_known`, verifies

@@ -140,6 +140,12 @@ impl Copies {
         }
     }
 
+    /// Whether the node's log started right after `offset` until a fault took its first batch.
+    pub(super) fn had_deleted_last(&self, node: i32, offset: i64) -> bool {
+        let mut own = self.damages.iter().filter(|damage| damage.node == node);
+        own.any(|damage| damage.left.batches.is_empty() && damage.before.start_offset == offset + 1)
+    }
+
     /// Readers will skip records that had been deleted, and cannot tell that from a loss.
     pub(super) fn on_start_taken_back(&self, end_offset: i64) {
         self.exposure

@@ -230,6 +230,14 @@ impl PartitionHistory {
             is_compacted: self.committed.is_compacted || has_gap,
         })?;
         let (copies, epoch) = (&self.copies, self.committed.leader_epoch);
+        // A log that has lost its first segment starts at the last record that it had deleted.
+        let start_offset = sample.contents.start_offset;
+        if sample.view.is_leader()
+            && sample.view.leader_epoch > epoch
+            && copies.had_deleted_last(node, start_offset)
+        {
+            self.committed.on_deleted_below(start_offset + 1);
+        }
         let was_cut = sample.view.is_leader()
             && self
                 .committed

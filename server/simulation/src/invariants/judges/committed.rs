@@ -63,6 +63,11 @@ impl Committed {
                 .is_none_or(|last| log.covers(last, self.is_compacted))
     }
 
+    /// The next leader had deleted the records below `offset`, and need not have them.
+    pub(crate) fn on_deleted_below(&mut self, offset: i64) {
+        self.start_offset = self.start_offset.max(offset);
+    }
+
     /// Adds what a leader has committed. Returns whether records were lost, with an excuse, at its election.
     pub(crate) fn on_leader(
         &mut self,

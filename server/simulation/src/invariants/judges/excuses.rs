@@ -87,9 +87,6 @@ impl Excuse {
 impl Election {
     /// Why the winner may lead without `missing`, if it may.
     pub(crate) fn excuse(&self, missing: Missing<'_>) -> Option<Excuse> {
-        if self.was_last_deleted_by_winner(missing) {
-            return Some(Excuse::Destroyed);
-        }
         let has = |log: &Contents| missing.is_in(log, self.is_compacted);
         // The winner's own copy can be in a log directory that is away.
         let holders: Vec<_> = (self.candidates.iter())
@@ -164,15 +161,6 @@ impl Election {
     fn winner(&self) -> Option<&Candidate> {
         let mut candidates = self.candidates.iter();
         candidates.find(|replica| replica.node == self.winner)
-    }
-
-    /// A log that has lost its first segment starts at the last record that it had deleted, and so seems to lack that.
-    fn was_last_deleted_by_winner(&self, missing: Missing<'_>) -> bool {
-        matches!(missing, Missing::Batch(batch) if self.damages.iter().any(|damage| {
-            damage.node == self.winner
-                && damage.left.batches.is_empty()
-                && damage.before.start_offset == batch.last_offset() + 1
-        }))
     }
 
     fn is_in_hole_of_winner(&self, batch: &Batch) -> bool {

@@ -39,19 +39,6 @@ fn damage_excuses_only_what_has_no_copy_left() {
 }
 
 #[test]
-fn a_winner_without_its_first_segment_may_lack_only_the_last_batch_that_it_had_deleted() {
-    let mut election = election(&[1], &[]);
-    let damage = &mut election.damages[0];
-    (damage.before.start_offset, damage.left.start_offset) = (2, 2);
-    let excuses = |election: &Election| {
-        [0, 1].map(|offset| election.excuse(Missing::Batch(&batch(offset, 0, Some("value")))))
-    };
-    assert_eq!(excuses(&election), [None, None]);
-    election.damages[0].left.batches = Default::default();
-    assert_eq!(excuses(&election), [None, Some(Excuse::Destroyed)]);
-}
-
-#[test]
 fn a_copy_that_the_product_deleted_is_no_excuse() {
     let mut election = election(&[2], &[]);
     assert_eq!(excuse(&election), None);

@@ -43,6 +43,17 @@ fn a_new_leader_has_what_was_committed_unless_excused() {
 }
 
 #[test]
+fn a_record_that_the_new_leader_had_deleted_is_no_excuse_for_the_next() {
+    let elect = |epochs| {
+        let mut committed = committed();
+        committed.on_deleted_below(1);
+        broken(committed.on_leader(&leader(3, epochs, 0), 2, &|_| false))
+    };
+    assert_eq!(elect(&[1, 2, 2]), None);
+    assert_eq!(elect(&[1, 1, 2]), Some("leader-has-committed"));
+}
+
+#[test]
 fn a_log_of_the_right_length_may_lack_what_is_committed() {
     let has_all = |epochs| committed().ends_in(&follower(epochs, 0).contents);
     assert!(has_all(&[0, 2, 2]));

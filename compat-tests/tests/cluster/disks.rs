@@ -12,10 +12,12 @@ use compat_tests::raw::{Connection, code};
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use tempfile::TempDir;
 
-use crate::support::{LONG, epochs_of_batches, one, produce, produce_all};
+use crate::support::{LONG, epochs_of_batches, fetch, one, produce, produce_all};
 
 /// A batch of about this many bytes.
 const BATCH_BYTES: usize = 60_000;
+/// What comes before a batch's records.
+const HEADER_BYTES: usize = 61;
 /// What is free beside the ballast in the small directory, and the ballast.
 const ROOM_MIB: u32 = 12;
 const BALLAST_BYTES: usize = 6 << 20;
@@ -175,6 +177,11 @@ fn a_leader_whose_log_directory_fails_hands_over_and_returns_after_a_restart() {
         let after = produce_all(&mut connection, &topic, "after");
         assert!([1, 2].contains(&(after - taken)), "{after} after {taken}");
         end_on(cluster, 2, &topic, after + 1);
+        for (offset, number) in (1..after).zip(0..) {
+            let (stored, sent) = (fetch(&mut connection, &topic, offset), big(number));
+            let stored = stored.records.unwrap();
+            assert!(stored[HEADER_BYTES..].starts_with(&sent[HEADER_BYTES..]));
+        }
         // What lies in the other directory goes on.
         let other = topic_in(
             &directories.folder.path().join("first"),

@@ -54,6 +54,9 @@ impl Log {
     /// Appends one batch as the partition's leader: validates it, assigns its offsets and `leader_epoch`, and writes
     /// it. If [`AppendInfo::is_flush_due`] is set, the caller flushes, outside its own locks.
     ///
+    /// This is [`Log::validate`] and [`Log::append_validated`] in one call, for a program that uses a log by itself.
+    /// The broker calls those two, so that it validates outside the partition's lock.
+    ///
     /// # Errors
     /// When the batch is refused or cannot be written. Nothing is appended then. If the disk has failed, the log is
     /// offline from then on; see [`Log::failure`].
@@ -71,8 +74,8 @@ impl Log {
         Ok(appended[0].clone())
     }
 
-    /// Validates a produced batch against the topic's settings: the first half of [`Log::append_as_leader`], which
-    /// holds no lock of the log while it works. It also looks the batch's producer up on disk if that was evicted.
+    /// Validates a produced batch against the topic's settings, and holds no lock of the log meanwhile.
+    /// It also looks the batch's producer up on disk if that was evicted.
     ///
     /// Returns `None`, with nothing done, if the batch takes more than `effort` allows.
     ///
@@ -99,8 +102,7 @@ impl Log {
         validate_produced(records, &rules, origin, now_ms).map(Some)
     }
 
-    /// Appends batches that [`Log::validate`] of this log has returned: the second half of
-    /// [`Log::append_as_leader`].
+    /// Appends batches that [`Log::validate`] of this log has returned.
     ///
     /// The first batch is appended, and with the same write as many of the following ones as need no check of their own
     /// and fit the segment. Returns an entry for each batch that was taken, so at least one unless `batches` is empty.

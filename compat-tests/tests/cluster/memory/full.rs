@@ -117,8 +117,13 @@ fn beside_the_most_partitions_every_other_kind_gets_its_share() {
         let sessions = flood::share_groups(cluster, PARTITIONS as usize);
         assert!(sessions.len() > 50);
         assert!(flood::fetch_sessions(connection, PARTITIONS) > 100);
-        assert_eq!(flood::groups(connection, PARTITIONS, 0..300), 300);
-        assert!(flood::producers(connection, PARTITIONS, flood::short_lived()) > 300);
+        // So close to the mark, what a scrape takes can refuse a request for a moment. Clients try again.
+        eventually(Cluster::PATIENCE, "300 groups", || {
+            (flood::groups(connection, PARTITIONS, 0..300) == 300).then_some(())
+        });
+        eventually(Cluster::PATIENCE, "300 producers", || {
+            (flood::producers(connection, PARTITIONS, flood::short_lived()) > 300).then_some(())
+        });
         flood::transactional_ids(connection);
         flood::groups(connection, PARTITIONS, 0..);
         flood::members(connection, |it| it % 300);

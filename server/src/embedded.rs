@@ -64,7 +64,8 @@ impl EmbeddedBroker {
         Self::start_with(&[])
     }
 
-    /// As [`start`](Self::start), with these settings under Kafka's keys. A folder given as `log.dirs` is kept.
+    /// As [`start`](Self::start), with these settings under Kafka's keys. A folder given as `log.dirs` is kept,
+    /// and only there are writes with `acks=all` synced by default.
     ///
     /// # Errors
     /// Also when a setting is invalid.
@@ -75,7 +76,10 @@ impl EmbeddedBroker {
             ("log.dir", &*path),
             ("listeners", "PLAINTEXT://127.0.0.1:0"),
         ];
-        let entries = defaults.into_iter().chain(settings.iter().copied());
+        // The temporary folder outlives no power cut.
+        let is_kept = (settings.iter()).any(|(key, _)| ["log.dir", "log.dirs"].contains(key));
+        let unsynced = (!is_kept).then_some(("log.flush.acks.all", "false"));
+        let entries = (defaults.into_iter().chain(unsynced)).chain(settings.iter().copied());
         let config = Arc::new(DynamicConfig::new(StaticConfig::from_entries(entries)?)?);
         config.static_config().notices().iter().for_each(log_notice);
         let keys = GivenKeys(settings.iter().map(|&(key, _)| key.to_owned()).collect());

@@ -13,6 +13,7 @@
 //!   meta.properties                    the cluster and the node that own the directory
 //!   recovery-point-offset-checkpoint   "orders 0 100": offsets below 100 are flushed
 //!   replication-offset-checkpoint      "orders 0 130": the high watermark
+//!   journal-5be0c41d07a3f962           copies of the latest appends, until a clean shutdown
 //!   orders-0/
 //!     00000000000000000000.log         the batches of offsets 0 to 99
 //!     00000000000000000000.index       offset to position, sparse
@@ -23,8 +24,8 @@
 //!     partition.metadata               the topic id
 //! ```
 //!
-//! After a power cut, the next start trusts the first segment, verifies every batch from offset 100 on, and drops a
-//! half-written batch at the end.
+//! After a power cut, the next start trusts the first segment, puts back what the journal has of the second, verifies
+//! every batch from offset 100 on, and drops a half-written batch at the end.
 //!
 //! # Invariants
 //!
@@ -54,6 +55,7 @@
 //! | sweep | the periodic pass over the logs, [`LogManager::run_flush`], which flushes what is due and closes unused files |
 //! | upkeep | background work that appends ask for: reserving space, starting writeback, writing recovery marks |
 //! | writeback | the kernel's writing of dirty pages to the disk; unlike a sync, it does not guarantee that they survive a power cut |
+//! | journal | the files by which one sync makes the appends to many logs of a directory durable |
 //! | recovery mark | a file that tells how far writeback has come, so that a start after a killed process verifies less |
 //! | gap, hole | offsets that no batch has: a gap was left by compaction, a hole by the loss of a file |
 //! | retired | of a segment or file: replaced or deleted, while readers may still hold it |
@@ -66,6 +68,7 @@ pub mod errors;
 mod file_mode;
 mod free_space;
 pub mod index;
+mod journal;
 mod leader_epoch_cache;
 pub mod log;
 mod log_dir;
@@ -78,6 +81,7 @@ pub mod types;
 mod upkeep;
 
 pub use checkpoint::file as small_file;
+pub use checkpoint::file::Durability;
 pub use errors::{AppendError, ReadError, RecordError, RecordErrorKind, StorageError};
 pub use highwater_host::read_errors::{check_intact, write_intact};
 pub use highwater_types::Room;

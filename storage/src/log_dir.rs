@@ -1,4 +1,4 @@
-//! One of `log.dirs`: its lock, its checkpoints, and the files in it that wait to be unlinked.
+//! One of `log.dirs`: its lock, its checkpoints, its journal, and the files in it that wait to be unlinked.
 
 mod space;
 
@@ -17,6 +17,7 @@ use crate::checkpoint::{
     REPLICATION_OFFSET_CHECKPOINT, open_log_starts,
 };
 use crate::errors::StorageError;
+use crate::journal::Journal;
 use crate::mapped_file::SyncError;
 use crate::segment::Segment;
 use crate::types::TopicPartition;
@@ -34,6 +35,11 @@ pub(crate) trait Disk: fmt::Debug + Send + Sync {
     /// Forces at least a segment's log to disk.
     fn sync_batches(&self, segment: &Segment) -> Result<(), SyncError> {
         self.sync(segment)
+    }
+
+    /// Forces a file of the journal to disk.
+    fn sync_journal(&self, file: &File) -> std::io::Result<()> {
+        fs::sync_data(file)
     }
 
     /// Forces the names in a directory to disk.
@@ -87,6 +93,7 @@ pub(crate) struct LogDir {
     pub(crate) high_watermarks: OffsetCheckpoint,
     /// The first offset of each compacted partition that was not compacted yet.
     pub(crate) cleaner_offsets: OffsetCheckpoint,
+    pub(crate) journal: Journal,
     /// How often a partition's directory was created or renamed.
     changes: AtomicU64,
     /// How many of the changes are on disk.
@@ -138,6 +145,7 @@ impl LogDir {
             recovery_points,
             high_watermarks: OffsetCheckpoint::open(path, REPLICATION_OFFSET_CHECKPOINT)?,
             cleaner_offsets: OffsetCheckpoint::open(path, CLEANER_OFFSET_CHECKPOINT)?,
+            journal: Journal::open(path, clean_mark.is_some())?,
             // A process that crashed may have left unsynced changes.
             changes: AtomicU64::new(u64::from(clean_mark.is_none())),
             synced_changes: AtomicU64::new(0),
@@ -191,11 +199,12 @@ impl LogDir {
         self.loss.get().cloned().map_or(Ok(()), Err)
     }
 
-    /// Takes partitions out of all checkpoints.
+    /// Takes partitions out of all checkpoints and the journal.
     pub(crate) fn forget(&self, partitions: &[TopicPartition]) -> Result<(), StorageError> {
         if self.loss.get().is_some() {
             return Ok(());
         }
+        let journaled = self.journal.forget(self, partitions);
         [
             &self.log_start_offsets,
             &self.recovery_points,
@@ -205,8 +214,7 @@ impl LogDir {
         .into_iter()
         .map(|checkpoint| checkpoint.remove_all(partitions))
         // Every checkpoint is tried. One that cannot be written now drops the entries with its next write.
-        .reduce(Result::and)
-        .unwrap_or(Ok(()))
+        .fold(journaled, Result::and)
     }
 
     /// Like [`Self::forget`], but only logs an error. Entries that stay, as on a full disk, are removed when a log of
@@ -258,6 +266,8 @@ impl LogDir {
     pub(crate) fn remove_clean_mark(&self) -> Result<(), StorageError> {
         let mut is_marked = self.is_marked.lock();
         if *is_marked {
+            // Only the marker tells that a journal is outdated.
+            self.journal.remove(self)?;
             CleanShutdownMark::remove(&self.path)?;
             *is_marked = false;
         }

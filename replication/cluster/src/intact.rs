@@ -24,7 +24,7 @@ const UNKNOWN: i64 = -1;
 pub enum Intact {
     /// The broker has no such part with which it could lead.
     Unknown,
-    /// The log has no hole.
+    /// The log has no hole, and is not known to have lost synced records at its end.
     Whole { log_start_offset: i64 },
     /// Nothing is missing between the `last` hole and the real `end` of the log.
     BehindHoles { last: Range<i64>, end: LogEnd },

@@ -12,6 +12,8 @@
 //! - A report counts only for the broker epoch and the partition epoch in which it was made.
 //! - The timeout runs only for a broker without a session. One that sends heartbeats is waited for,
 //!   however long it needs to open its logs.
+//! - The timeout runs only if the last leader's log is whole, or the topic allows unclean elections.
+//!   A whole log has all that was acknowledged with `acks=all`.
 //!
 //! # Example
 //!
@@ -68,7 +70,7 @@ pub struct RecoveryPass {
     pub due_ms: Option<i64>,
 }
 
-/// For each live broker, the partitions whose wait for it has just outlasted the timeout. They keep
+/// For each broker, the partitions whose wait for it has just outlasted the timeout. They keep
 /// waiting.
 pub type Overdue = BTreeMap<BrokerId, Vec<TopicPartition>>;
 
@@ -184,22 +186,26 @@ impl UncleanRecovery {
                 continue;
             };
             if !choice.awaited.is_empty() {
+                let is_whole =
+                    |report: &LogEndReport| matches!(report.intact, Intact::Whole { .. });
+                let may_time_out = rules.unclean_leader_election
+                    || recovery.has_last_known_logs(image, &rules, partition, is_whole);
                 let known = &mut recovery.wait;
                 known.take_if(|wait| wait.leader_epoch != partition.leader_epoch);
                 pass.began_waiting += usize::from(known.is_none());
                 let wait = known.get_or_insert_with(|| Wait::new(partition.leader_epoch, now_ms));
                 let due_ms = wait.next_time_out(presence, &choice.awaited, timeout_ms);
                 pass.due_ms = pass.due_ms.into_iter().chain(due_ms).min();
-                let mut running = choice.awaited.clone();
-                running.retain(|id| presence.has_session(*id));
-                if !running.is_empty() && wait.becomes_overdue(timeout_ms, now_ms) {
-                    for id in &running {
+                let mut unlimited = choice.awaited.clone();
+                unlimited.retain(|id| !may_time_out || presence.has_session(*id));
+                if !unlimited.is_empty() && wait.becomes_overdue(timeout_ms, now_ms) {
+                    for id in &unlimited {
                         let name = TopicPartition::new(topic.name.clone(), key.1);
                         pass.overdue.entry(*id).or_default().push(name);
                     }
                 }
                 // The next heartbeat with reports brings another pass, which notices a session that has ended.
-                if due_ms.is_some() || !running.is_empty() {
+                if due_ms.is_some() || !unlimited.is_empty() {
                     continue;
                 }
                 pass.timed_out += 1;
@@ -307,7 +313,7 @@ impl Recovery {
         let mut contenders = change.contenders();
         if rules.unclean_leader_election {
             contenders.retain(|id| change.is_acceptable(*id) || presence.may_be_starting(*id));
-        } else if !self.has_last_known_logs(image, rules, partition) {
+        } else if !self.has_last_known_logs(image, rules, partition, |it| it.end.is_some()) {
             return None;
         }
         if contenders.len() < 2 {
@@ -316,7 +322,7 @@ impl Recovery {
         self.choose(image, rules, partition, change, &contenders)
     }
 
-    /// Whether the last leader has reported a log. Without it to compare with, any other log could
+    /// Whether the last leader has reported a log that `counts`. Without it to compare with, any other log could
     /// be behind.
     ///
     /// Metadata that `recover-metadata` has rebuilt names all replicas that kept their data
@@ -327,6 +333,7 @@ impl Recovery {
         image: &ClusterImage,
         rules: &TopicRules,
         partition: &PartitionImage,
+        counts: impl Fn(&LogEndReport) -> bool,
     ) -> bool {
         let (replicas, named) = (&partition.replicas, &partition.last_known_elr);
         let min_isr = rules.min_isr_without(replicas, &partition.adding_replicas);
@@ -334,7 +341,7 @@ impl Recovery {
         let reports = named
             .iter()
             .filter_map(|id| self.report(image, partition, *id));
-        reports.filter(|report| report.end.is_some()).count() >= needed.min(named.len())
+        reports.filter(|report| counts(report)).count() >= needed.min(named.len())
     }
 
     /// The contender with the most complete log among those that have reported one and may lead,

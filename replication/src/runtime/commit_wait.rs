@@ -32,8 +32,8 @@ impl CommitWait {
     }
 
     /// Creates a wait that ends once the leader has flushed its log up to `required_offset`, or
-    /// needs no flush, without waiting for followers. For `acks=1` under `flush.messages`. It holds
-    /// for the leadership that began in epoch `led_since`.
+    /// needs no flush, without waiting for followers. For `acks=1` under `flush.messages`, and the
+    /// retry of a batch that was committed unsynced. It holds for the leadership that began in epoch `led_since`.
     pub(super) fn for_flush(
         partition: Arc<Partition>,
         led_since: LeaderEpoch,
@@ -98,11 +98,11 @@ impl CommitWait {
             // Read before the status: if the leadership still lasts afterwards, the log was not
             // truncated, and these offsets were those of this append.
             let is_unflushed = log.synced_offset() < self.required_offset && log.is_flush_owed();
+            let status = (self.partition).commit_status(self.led_since, self.required_offset)?;
             if is_unflushed && let Some(error) = self.partition.flush_error() {
                 return Err(error.into());
             }
-            let (led_since, required_offset) = (self.led_since, self.required_offset);
-            let status = match self.partition.commit_status(led_since, required_offset)? {
+            let status = match status {
                 status if !self.is_for_flush => status,
                 _ if is_unflushed => CommitStatus::Waiting,
                 // A sole replica acknowledges only what consumers can read already.

@@ -17,6 +17,7 @@ use super::alter_partition::AlterPartitionQueue;
 use super::deletion_queue::DeletionQueue;
 use super::flush_queues::FlushQueues;
 use super::follower_disks::FollowerDisks;
+use super::journal_rounds::JournalRounds;
 use super::metrics::ReplicationMetrics;
 use super::settings::ReplicaSettings;
 use super::throttle::Throttle;
@@ -42,6 +43,7 @@ pub struct ReplicaContext {
     proposals: AlterPartitionQueue,
     pub(super) deletions: DeletionQueue,
     flushes: Arc<FlushQueues>,
+    pub(super) rounds: Arc<JournalRounds>,
     pub(super) follower_disks: FollowerDisks,
     metrics: ReplicationMetrics,
     pub(super) traffic: TrafficByTopic,
@@ -69,6 +71,7 @@ impl ReplicaContext {
             proposals: AlterPartitionQueue::default(),
             deletions: DeletionQueue::default(),
             flushes: Arc::default(),
+            rounds: Arc::default(),
             follower_disks: FollowerDisks::default(),
             metrics: ReplicationMetrics::default(),
             traffic: TrafficByTopic::default(),
@@ -189,7 +192,7 @@ impl ReplicaContext {
         &self.proposals
     }
 
-    /// The partitions that wait for a flush.
+    /// The partitions that wait to sync their own segments.
     pub(super) fn flushes(&self) -> &Arc<FlushQueues> {
         &self.flushes
     }

@@ -1,4 +1,4 @@
-//! The queues and threads that flush partitions for `flush.messages`. `partition::flush` says when a
+//! The queues and threads on which partitions sync their own segments. `partition::flush` says when a
 //! partition is queued, and what its turn does. Followers store their log starts through them too.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -13,6 +13,14 @@ use tokio::runtime::Handle;
 /// Flushes take at most this many blocking threads, plus one for each log directory that would
 /// otherwise have none.
 const MAX_THREADS: usize = 8;
+
+/// Starts `work` on a blocking thread. Without a Tokio runtime there is none, so the caller does it.
+pub(super) fn run_blocking(work: impl FnOnce() + Send + 'static) {
+    match Handle::try_current() {
+        Ok(_) => drop(task::spawn_blocking(work)),
+        Err(_) => work(),
+    }
+}
 
 /// A partition, as the flush queues see it.
 pub(super) trait Flushable: Send + Sync {
@@ -53,11 +61,7 @@ impl FlushQueues {
             queue.threads += 1;
             drop(queues);
             let this = Arc::clone(self);
-            match Handle::try_current() {
-                Ok(_) => drop(task::spawn_blocking(move || this.work(&log_dir))),
-                // Without a Tokio runtime there is no blocking pool, so the caller flushes.
-                Err(_) => this.work(&log_dir),
-            }
+            run_blocking(move || this.work(&log_dir));
         }
     }
 

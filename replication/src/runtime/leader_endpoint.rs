@@ -45,6 +45,8 @@ pub struct FetchPartition {
     pub position: FetchPosition,
     /// Our log start offset.
     pub log_start_offset: i64,
+    /// How far our log is synced, while it owes a flush.
+    pub synced_offset: Option<i64>,
     /// Our high watermark (Fetch v18).
     pub high_watermark: i64,
     /// `replica.fetch.max.bytes`.
@@ -94,6 +96,8 @@ pub struct FetchedRecords {
     pub records: Bytes,
     /// What the leader says about removed tombstones and markers, if anything.
     pub removals: Option<LeaderRemovals>,
+    /// The offset below which the leader wants the log on disk, if any of the records are.
+    pub flush_offset: Option<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -49,6 +49,7 @@ pub mod error;
 pub mod fetcher;
 mod flush_queues;
 pub mod follower_disks;
+mod journal_rounds;
 pub mod leader_endpoint;
 pub mod log_names;
 pub mod low_watermark_wait;

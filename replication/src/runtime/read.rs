@@ -64,6 +64,8 @@ pub struct PartitionRead {
     pub is_cold: bool,
     /// What a follower has to be told with the records, unless the log is not compacted and lacks nothing.
     pub removals: Option<LeaderRemovals>,
+    /// For a follower: the offset below which it has to sync its log, if it gets records below that.
+    pub flush_offset: Option<i64>,
 }
 
 impl PartitionRead {
@@ -152,6 +154,7 @@ impl Partition {
             preferred_read_replica: None,
             is_cold: false,
             removals: None,
+            flush_offset: None,
         }
     }
 

@@ -132,6 +132,8 @@ impl Fixture {
         .expect("opened");
         let config = LogConfig {
             min_insync_replicas,
+            // A flush on another thread would race with a test's steps. Those of flushes hold it up.
+            highwater_flush_acks_all: false,
             ..LogConfig::default()
         };
         assert!(logs.load_logs(&|_| config.clone(), NOW_MS).is_empty());
@@ -219,6 +221,7 @@ pub(super) fn follower_read(
             fetch_offset,
             log_start_offset: 0,
             can_append: true,
+            synced_offset: None,
         },
         is_first_look,
         answered_ms: None,
@@ -257,9 +260,22 @@ pub(super) struct GatedDisk {
     pub(super) syncs: std::sync::atomic::AtomicUsize,
     /// What the next sync fails with.
     pub(super) error: parking_lot::Mutex<Option<std::io::Error>>,
+    /// The process lacks the memory to open a directory.
+    pub(super) refuses_dirs: std::sync::atomic::AtomicBool,
 }
 
 impl highwater_host::Host for GatedDisk {
+    fn open(
+        &self,
+        path: &std::path::Path,
+        options: &std::fs::OpenOptions,
+    ) -> std::io::Result<std::fs::File> {
+        if self.refuses_dirs.load(std::sync::atomic::Ordering::SeqCst) && path.is_dir() {
+            return Err(std::io::ErrorKind::OutOfMemory.into());
+        }
+        options.open(path)
+    }
+
     fn sync_data(&self, _: &std::fs::File) -> std::io::Result<()> {
         self.syncs.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
         test_kit::wait::until("the gate opens", || self.gate.try_lock().is_ok());
@@ -270,11 +286,18 @@ impl highwater_host::Host for GatedDisk {
 impl Fixture {
     /// Sets `flush.messages=1`, and gives this thread, and the work that it starts, a disk whose syncs can be held up.
     pub(super) fn flush_on_gated_disk(&self) -> (Arc<GatedDisk>, highwater_host::Entered) {
-        let log = self.partition.log();
-        log.set_config(LogConfig {
+        self.on_gated_disk(LogConfig {
             flush_messages: 1,
-            ..LogConfig::clone(&log.config())
-        });
+            ..LogConfig::clone(&self.partition.log().config())
+        })
+    }
+
+    /// The same with these `settings`.
+    pub(super) fn on_gated_disk(
+        &self,
+        settings: LogConfig,
+    ) -> (Arc<GatedDisk>, highwater_host::Entered) {
+        self.partition.log().set_config(settings);
         let disk = Arc::<GatedDisk>::default();
         (Arc::clone(&disk), highwater_host::enter(disk))
     }

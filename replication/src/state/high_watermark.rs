@@ -38,7 +38,7 @@ pub(crate) struct HighWatermarkInput {
 /// for: the other members of the *maximal* ISR, and caught-up replicas that may join it. It never
 /// goes back, and it stands still while the committed ISR is below the minimum (KIP-966).
 ///
-/// Each follower is given as its log end offset (-1 while unknown) and a function that tells
+/// Each follower is given as its acknowledged offset (-1 while unknown) and a function that tells
 /// whether the leader waits for it. The function is called only where the answer matters.
 #[must_use]
 pub(crate) fn next_high_watermark<W: FnOnce() -> bool>(

@@ -391,7 +391,7 @@ impl LeaderState {
                     || (progress.is_caught_up(log.log_end_offset, moment)
                         && self.is_isr_eligible(*broker, progress, moment))
             };
-            (progress.log_end_offset, is_waited_for)
+            (progress.acknowledged_offset, is_waited_for)
         });
         next_high_watermark(input, followers)
     }

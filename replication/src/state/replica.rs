@@ -334,6 +334,7 @@ mod tests {
             fetch_offset: LOG.log_end_offset,
             log_start_offset: 0,
             can_append: true,
+            synced_offset: None,
         };
         let moment = Moment {
             brokers: &|_: BrokerId| {

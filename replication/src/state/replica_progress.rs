@@ -24,8 +24,10 @@ pub struct FollowerFetch {
     pub replica: BrokerId,
     /// The broker epoch of the sender (KIP-903).
     pub broker_epoch: BrokerEpoch,
-    /// The offset asked for, which acknowledges everything before it.
+    /// The offset asked for, which acknowledges everything before it unless there is a `synced_offset`.
     pub fetch_offset: i64,
+    /// How far the follower's log is on disk, while it owes a flush.
+    pub synced_offset: Option<i64>,
     pub log_start_offset: i64,
     /// False if the follower [says](highwater_storage::tags::ROOM_TAG) that its last append has failed.
     pub can_append: bool,
@@ -47,6 +49,11 @@ pub struct StaleBrokerEpoch {
 pub struct ReplicaProgress {
     /// The follower's log end offset, as of its last fetch; -1 while it is not known.
     pub log_end_offset: i64,
+    /// How far the follower counts for the high watermark and for joining the ISR: its log end
+    /// offset, or less while it owes a flush.
+    pub acknowledged_offset: i64,
+    /// Since when the follower has owed a flush without completing any.
+    pub unsynced_since_ms: Option<i64>,
     /// The follower's log start offset, as of its last fetch; -1 while it is not known.
     pub log_start_offset: i64,
     pub last_fetch_ms: Option<i64>,
@@ -64,6 +71,8 @@ impl ReplicaProgress {
     /// A follower of which nothing is known.
     pub const UNKNOWN: Self = Self {
         log_end_offset: -1,
+        acknowledged_offset: -1,
+        unsynced_since_ms: None,
         log_start_offset: -1,
         last_fetch_ms: None,
         last_fetch_leader_log_end_offset: -1,
@@ -103,7 +112,7 @@ impl ReplicaProgress {
 
     /// Records a fetch: the follower's offsets, and when it was last caught up.
     /// `leader_log_end_offset` is sampled before the leader reads for this fetch. Returns whether
-    /// the follower's log end offset changed.
+    /// the acknowledged offset changed.
     ///
     /// # Errors
     /// [`StaleBrokerEpoch`] when the broker has registered again since it sent the fetch.
@@ -131,7 +140,13 @@ impl ReplicaProgress {
             // leader.
             self.last_caught_up_ms = self.last_caught_up_ms.max(self.last_fetch_ms);
         }
-        let moved = self.log_end_offset != fetch.fetch_offset;
+        let acknowledged = fetch
+            .fetch_offset
+            .min(fetch.synced_offset.unwrap_or(i64::MAX));
+        let moved = self.acknowledged_offset != acknowledged;
+        let since_ms = self.unsynced_since_ms.filter(|_| !moved).unwrap_or(now_ms);
+        self.unsynced_since_ms = (acknowledged < fetch.fetch_offset).then_some(since_ms);
+        self.acknowledged_offset = acknowledged;
         self.log_end_offset = fetch.fetch_offset;
         self.log_start_offset = fetch.log_start_offset;
         self.last_fetch_ms = Some(now_ms);
@@ -143,13 +158,15 @@ impl ReplicaProgress {
     }
 
     /// Whether the follower has all of the leader's records, or had them at most
-    /// `replica.lag.time.max.ms` ago. How many records it lacks does not matter.
+    /// `replica.lag.time.max.ms` ago. How many records it lacks does not matter. One whose flush
+    /// takes longer than that is not caught up, although it fetches.
     #[must_use]
     pub fn is_caught_up(&self, leader_log_end_offset: i64, moment: &Moment<'_>) -> bool {
-        self.log_end_offset == leader_log_end_offset
-            || self.last_caught_up_ms.is_some_and(|caught_up_ms| {
-                moment.now_ms.saturating_sub(caught_up_ms) <= moment.replica_lag_time_max_ms
-            })
+        let is_recent =
+            |ms: i64| moment.now_ms.saturating_sub(ms) <= moment.replica_lag_time_max_ms;
+        (self.log_end_offset == leader_log_end_offset
+            || self.last_caught_up_ms.is_some_and(is_recent))
+            && self.unsynced_since_ms.is_none_or(is_recent)
     }
 
     /// Whether the follower's broker may be in the ISR: it is neither fenced nor shutting down, and
@@ -184,6 +201,7 @@ mod tests {
             fetch_offset,
             log_start_offset: 0,
             can_append: true,
+            synced_offset: None,
         }
     }
 
@@ -316,6 +334,8 @@ mod tests {
             progress,
             ReplicaProgress {
                 log_end_offset: 5,
+                acknowledged_offset: 5,
+                unsynced_since_ms: None,
                 log_start_offset: 0,
                 last_fetch_ms: Some(200),
                 last_fetch_leader_log_end_offset: 7,

@@ -68,6 +68,7 @@ impl Broker {
                     fetch_offset: position.fetch_offset,
                     log_start_offset,
                     can_append: !run.is_blocked,
+                    synced_offset: None,
                 },
                 is_disk_full: self.disk != Disk::Roomy,
                 answered_ms: run.fetch_connection.and(run.answered_ms),

@@ -81,7 +81,7 @@ fn log(level: Level, elections: Vec<RiskyElection>) {
     }
 }
 
-/// Warns of each running broker in `overdue` that elections of leaderless partitions still wait for, because its logs
+/// Warns of each broker in `overdue` that elections of leaderless partitions still wait for, because its logs
 /// may have more records but are not usable yet. The warning names the command that gives those records up.
 pub(super) fn warn_of_overdue(overdue: &Overdue) {
     for (broker, partitions) in overdue {
@@ -89,7 +89,7 @@ pub(super) fn warn_of_overdue(overdue: &Overdue) {
             tracing::warn!(
                 broker_id = broker.0,
                 partitions = %names(partitions),
-                "elections wait without a limit for a running broker whose logs may have more records and are not \
+                "elections wait without a limit for a broker whose logs may have more records and are not \
                  usable yet. To elect a leader now and accept the loss of those records, run: highwater \
                  leader-election --bootstrap-server HOST:PORT --election-type unclean --topic TOPIC --partition \
                  PARTITION"

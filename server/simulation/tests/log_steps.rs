@@ -1,11 +1,12 @@
-//! A crash, a power cut or an error at every disk call of a move between log directories, of a truncation and of a
-//! deletion; and writeback that fails when nobody looks.
+//! A crash, a power cut or an error at every disk call of a move between log directories, of a truncation, of a
+//! deletion and of the journal; and writeback that fails when nobody looks.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, mpsc};
 
+use highwater_storage::log::{JournalRelease, flush_owed_together};
 use highwater_storage::log_manager::{MoveStep, UpkeepSettings};
 use highwater_storage::record_batch::{EndTransactionMarker, RecordBatchBuilder};
 use highwater_storage::{
@@ -473,4 +474,120 @@ fn a_crash_at_any_step_of_deleting_an_outdated_log_leaves_all_of_it_or_nothing()
         assert!(checked.is_some());
     });
     assert!(steps > 30, "{steps}");
+}
+
+/// The last records that [`write_durably`] has had synced and has had written, by their numbers.
+static WRITTEN: Mutex<(u8, u8)> = Mutex::new((0, 0));
+
+/// Appends a record with `number` as a broker does for `acks=all`, and says whether it may be acknowledged.
+fn write_durably(logs: &LogManager, number: u8) -> bool {
+    let Some(log) = logs.get(&name()) else {
+        return false;
+    };
+    log.set_config(LogConfig {
+        segment_bytes: 700,
+        ..LogConfig::default()
+    });
+    let mut batch = RecordBatchBuilder::new();
+    batch.append(0, None, Some(&[number]));
+    WRITTEN.lock().expect("no panic").1 = number;
+    let batch = batch.build().expect("a batch");
+    if (log.append_as_leader(&batch, LeaderEpoch(4), AppendOrigin::Client, 0)).is_err() {
+        return false;
+    }
+    log.owe_flush_for_acks_all(i64::MAX);
+    flush_owed_together(std::slice::from_ref(&log));
+    let is_synced = log.flush_owed().is_ok();
+    if is_synced {
+        WRITTEN.lock().expect("no panic").0 = number;
+    }
+    (log.take_journal_release().into_iter()).for_each(JournalRelease::run);
+    is_synced
+}
+
+/// Writes records through several segments and files of the journal.
+fn write_many(logs: &LogManager, _: &Disk) {
+    drop(logs.start_upkeep(UpkeepSettings {
+        reserve_ahead_bytes: 0,
+        writeback_bytes: 0,
+        recovery_mark_bytes: 15,
+    }));
+    *WRITTEN.lock().expect("no panic") = (0, 0);
+    (1..15).all(|number| write_durably(logs, number));
+}
+
+/// The numbers of the records that [`write_durably`] has left in the log.
+fn numbers(logs: &LogManager, _: &Disk) -> Vec<u8> {
+    let log = logs.get(&name()).expect("online");
+    assert!(!log.is_incomplete() && log.first_hole().is_none());
+    let read = |offset| log.read(offset, 1, i64::MAX, true).expect("read").records;
+    let number = |offset| *read(offset).iter().nth_back(1).expect("a value");
+    Vec::from_iter((RECORDS..log.log_end_offset()).map(number))
+}
+
+fn assert_acknowledged_stay(disk: &Disk) {
+    // A power cut also hits the replay.
+    let steps = rng().u32(..8);
+    disk.crash_after_change_of(".log", steps);
+    with_logs(disk, |_, _| ());
+    disk.cut_power();
+    let found = with_logs(disk, numbers).expect("no crash");
+    let (synced, written) = *WRITTEN.lock().expect("no panic");
+    assert_eq!(found, Vec::from_iter(1..=found.len() as u8));
+    assert!(
+        (synced..=written).contains(&(found.len() as u8)),
+        "{found:?} after {synced}"
+    );
+}
+
+#[test]
+fn a_crash_at_any_step_of_the_journal_loses_nothing_that_was_synced() {
+    let steps = crash_at_each_step(write_many, assert_acknowledged_stay);
+    assert!(steps > 40, "{steps}");
+}
+
+#[test]
+fn an_error_at_any_step_of_the_journal_loses_nothing_that_was_synced() {
+    for operation in [Operation::Write, Operation::Sync, Operation::Rename] {
+        for step in 0..40 {
+            on_disk(step.into(), move |disk| {
+                with_logs(disk, move |logs, disk| {
+                    disk.fail_next(operation, step);
+                    write_many(logs, disk);
+                });
+                assert_acknowledged_stay(disk);
+                true
+            });
+        }
+    }
+}
+
+#[test]
+fn the_journal_makes_up_for_a_writeback_that_fails_after_its_round() {
+    assert!(on_disk(0, |disk| {
+        with_logs(disk, |logs, disk| {
+            assert!((1..4).all(|number| write_durably(logs, number)));
+            fail_writeback_of_segments(disk, "a");
+            assert!(logs.close(1).is_err());
+        });
+        with_logs(disk, numbers) == Some(vec![1, 2, 3])
+    }));
+}
+
+#[test]
+fn a_log_that_moves_away_and_back_keeps_its_synced_records_and_gets_no_old_ones() {
+    for seed in 0..10 {
+        assert!(on_disk(seed, |disk| {
+            with_logs(disk, |logs, disk| {
+                assert!((1..5).all(|number| write_durably(logs, number)) && move_to_b(logs, disk));
+                let log = logs.get(&name()).expect("online");
+                log.truncate_to(RECORDS + 2).expect("truncated");
+                logs.move_log(&name(), &disk.root().join("a"))
+                    .expect("started");
+                while logs.run_move() != MoveStep::Idle {}
+            });
+            disk.cut_power();
+            with_logs(disk, numbers) == Some(vec![1, 2])
+        }));
+    }
 }

@@ -22,8 +22,8 @@ use bytes::Bytes;
 use highwater_host::aside;
 use smallvec::SmallVec;
 
-use super::recovery_mark::LastBatch;
 use super::{AppendInfo, AppendOrigin, Log, Writer};
+use crate::checkpoint::Durability;
 use crate::errors::{AppendError, StorageError};
 use crate::free_space::Appender;
 use crate::log_config::LogConfig;
@@ -69,8 +69,9 @@ impl Log {
     ) -> Result<AppendInfo, AppendError> {
         let batch = self.validate(records, origin, now_ms, Effort::Unlimited)?;
         let batch = batch.expect("validation with an unlimited budget waits for its turn");
+        let (check, wanted) = (TxnCheck::None, Durability::Cached);
         let appended =
-            self.append_validated(&[batch], leader_epoch, origin, TxnCheck::None, now_ms)?;
+            self.append_validated(&[batch], leader_epoch, origin, check, wanted, now_ms)?;
         Ok(appended[0].clone())
     }
 
@@ -106,7 +107,8 @@ impl Log {
     ///
     /// The first batch is appended, and with the same write as many of the following ones as need no check of their own
     /// and fit the segment. Returns an entry for each batch that was taken, so at least one unless `batches` is empty.
-    /// The caller passes the others again.
+    /// The caller passes the others again. If [`Durability::Synced`] is `wanted`, as for `acks=all`, the log then
+    /// [owes a flush](Self::is_flush_owed), unless its settings turn that off.
     ///
     /// # Errors
     /// Those of [`Log::append_as_leader`], and the refusals of `check`, for the first batch. The others have not
@@ -117,9 +119,10 @@ impl Log {
         leader_epoch: LeaderEpoch,
         origin: AppendOrigin,
         check: TxnCheck,
+        wanted: Durability,
         now_ms: i64,
     ) -> Result<Few<AppendInfo>, AppendError> {
-        self.append_produced(batches, leader_epoch, origin, check, now_ms)
+        self.append_produced(batches, leader_epoch, origin, check, wanted, now_ms)
             .inspect_err(|error| self.on_append_error(error))
     }
 
@@ -132,12 +135,14 @@ impl Log {
         leader_epoch: LeaderEpoch,
         origin: AppendOrigin,
         check: TxnCheck,
+        wanted: Durability,
         now_ms: i64,
     ) -> Result<Few<AppendInfo>, AppendError> {
         let Some((first, others)) = batches.split_first() else {
             return Ok(Few::new());
         };
         let config = self.config.load();
+        let is_sync_wanted = wanted == Durability::Synced && config.highwater_flush_acks_all;
         if first.size_in_bytes() > config.segment_bytes as usize {
             return Err(AppendError::RecordListTooLarge {
                 size_bytes: first.size_in_bytes(),
@@ -154,7 +159,8 @@ impl Log {
         let header = header_at(first, self.log_end_offset());
         let checked = self.check_producer(&mut writer.producers, &header, first.bytes(), origin);
         if let Ok(Some(original)) = checked {
-            return Ok(Few::from_elem(self.duplicate_info(&original, &config), 1));
+            let info = self.duplicate_info(&original, is_sync_wanted, &config);
+            return Ok(Few::from_elem(info, 1));
         }
         // A transaction that has ended is reported before a wrong sequence.
         if check != TxnCheck::None {
@@ -206,7 +212,11 @@ impl Log {
         if header.is_transactional() {
             writer.producers.verifications.on_append(&header, check);
         }
+        if is_sync_wanted {
+            self.owe_flush_below(placed[placed.len() - 1].1.next_offset());
+        }
         let is_flush_due = self.publish(&mut writer, &active, &placed, origin, &config, now_ms)?;
+        let is_flush_due = is_flush_due || is_sync_wanted;
         drop(writer);
         let log_start_offset = self.log_start_offset();
         let infos = taken().map(|(batch, (_, header, _))| AppendInfo {
@@ -288,6 +298,8 @@ impl Log {
         parts: &mut [IoSlice<'_>],
     ) -> Result<(), StorageError> {
         if writer.tail_is_dirty {
+            // The disk may have a whole batch of the failed append, which a replay of the journal would not replace.
+            self.forget_synced_place();
             aside::run(|| active.truncate_unpublished())?;
             writer.tail_is_dirty = false;
         }
@@ -339,6 +351,7 @@ impl Log {
         writer.unflushed_records += records;
         let is_flush_due = writer.unflushed_records >= config.flush_messages;
         if is_flush_due {
+            writer.unflushed_records = 0;
             self.owe_flush_below(end);
         }
         self.log_end_offset.store(end, Ordering::Release);
@@ -354,17 +367,24 @@ impl Log {
             }
         }
         active.set_max_timestamp(writer.index_builder.max_timestamp());
-        writer.last_batch = batches.last().map(|(_, header, _)| LastBatch::of(header));
+        writer.last_batch = batches.last().map(|(_, header, _)| *header);
         self.ask_for_upkeep(old_size, size);
         Ok(is_flush_due)
     }
 
     /// The answer to a producer's retry of a batch that is in the log already: the offsets and timestamp of the
     /// `original`.
-    fn duplicate_info(&self, original: &BatchMetadata, config: &LogConfig) -> AppendInfo {
+    fn duplicate_info(
+        &self,
+        original: &BatchMetadata,
+        is_sync_wanted: bool,
+        config: &LogConfig,
+    ) -> AppendInfo {
         // The original may not be on disk yet, and the retry must not be acknowledged before it is.
         let is_flush_due = original.last_offset >= self.synced_offset()
-            && (self.is_flush_owed() || self.unflushed_offsets() >= config.flush_messages);
+            && (is_sync_wanted
+                || (config.has_flush_messages() && self.is_flush_owed())
+                || self.unflushed_offsets() >= config.flush_messages);
         if is_flush_due {
             self.owe_flush_below(self.log_end_offset());
         }

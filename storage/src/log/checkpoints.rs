@@ -51,21 +51,19 @@ impl Log {
         }
     }
 
-    /// Lowers recovery point and high watermark before the log is truncated to `end_offset`: other records will get
-    /// the offsets from there on, and after a crash they must count neither as flushed nor as committed.
+    /// Lowers recovery point and high watermark, and cuts the journal, before the log is truncated to `end_offset`:
+    /// other records will get the offsets from there on, and after a crash they must count neither as flushed nor as
+    /// committed.
     pub(super) fn lower_checkpoints(&self, end_offset: i64) -> Result<(), StorageError> {
+        self.forget_synced_place();
         // In memory first, or a periodic checkpoint could write the old value again.
         self.recovery_point.fetch_min(end_offset, Ordering::AcqRel);
         self.synced_offset.fetch_min(end_offset, Ordering::SeqCst);
         self.high_watermark.fetch_min(end_offset, Ordering::AcqRel);
-        self.location()
-            .log_dir
-            .recovery_points
-            .lower(&self.topic_partition, end_offset)?;
-        self.location()
-            .log_dir
-            .high_watermarks
-            .lower(&self.topic_partition, end_offset)
+        let (log_dir, name) = (&self.location().log_dir, &self.topic_partition);
+        log_dir.recovery_points.lower(name, end_offset)?;
+        log_dir.high_watermarks.lower(name, end_offset)?;
+        (log_dir.journal).cut(log_dir, std::slice::from_ref(name), end_offset)
     }
 
     /// Flushes the log below `offset`, and makes sure that the recovery point in the checkpoint file is at least

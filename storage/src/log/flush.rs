@@ -62,15 +62,14 @@ impl Log {
             let active_base = segments.active().map_or(0, |active| active.base_offset());
             // If the active segment is synced, the flush covers all that was appended to it so far.
             let to = if offset > active_base {
-                writer.on_flush_begun();
+                (writer.unflushed_since_ms, writer.unflushed_records) = (None, 0);
                 log_end_offset
             } else {
                 offset
             };
             (segments, to)
         };
-        // A killed process may have cut the segment that ends at the recovery point, and not synced that.
-        let from = recovery_point - i64::from(recovery_point <= self.recovered_end_offset);
+        let from = self.first_unsynced_offset();
         let flushed: Vec<_> = segments.as_slice()[segments.index_for(from)..]
             .iter()
             .filter(|segment| segment.base_offset() < to)
@@ -100,6 +99,13 @@ impl Log {
             self.note_use();
         }
         Ok(())
+    }
+
+    /// An offset in the first segment that may have unsynced changes. A killed process may have cut the segment that
+    /// ends at the recovery point, and not synced that.
+    pub(super) fn first_unsynced_offset(&self) -> i64 {
+        let recovery_point = self.recovery_point();
+        recovery_point - i64::from(recovery_point <= self.recovered_end_offset)
     }
 
     /// How many offsets are not known to be on disk.
@@ -287,13 +293,10 @@ impl Log {
         self.offset_always_due()
     }
 
-    /// The offset below which the periodic flush forces the log to disk whatever `flush.ms` says: all rolled segments,
-    /// and the batches that `flush.messages` has synced without their indexes.
+    /// The offset below which the periodic flush forces the log to disk whatever `flush.ms` says: all rolled segments.
     pub(super) fn offset_always_due(&self) -> i64 {
         let segments = self.segments.load();
-        let rolled = segments.active().map_or(0, |active| active.base_offset());
-        // The recovery point follows the syncs of `flush.messages`, which leave out the indexes.
-        rolled.max(self.synced_offset())
+        segments.active().map_or(0, |active| active.base_offset())
     }
 
     /// The periodic maintenance of one log: flushes rolled segments and what `flush.ms` makes due, rebuilds damaged

@@ -1,16 +1,26 @@
-//! The syncs that `flush.messages` asks for.
+//! The syncs that `acks=all` and `flush.messages` ask for.
 //!
 //! An append only notes that a sync is owed. Another thread makes it while appends go on, and it covers every batch that
-//! was appended before it began, so the more producers wait, the more each sync does.
+//! was appended before it began, so the more producers wait, the more each sync does. A small tail goes
+//! [into the journal](super::journaling). Here a log syncs its own segments.
 //!
-//! Such a sync forces only the file of batches to disk. Each index would cost as much again, and a start rebuilds the
-//! indexes from the recovery point on. So the recovery point stays behind until the next sweep, and what the producers
-//! wait for has an offset of its own.
+//! Such a sync forces only the files of batches and their names to disk. Each index would cost as much again, and a start
+//! rebuilds the indexes from the recovery point on. So the recovery point stays behind, and what the producers wait for
+//! has an offset of its own.
 
 use std::sync::atomic::Ordering::SeqCst;
 
-use super::{Log, Writer};
+use super::Log;
 use crate::errors::StorageError;
+use crate::journal::{BatchId, Place};
+
+/// Where the part of a log ends that this process has made durable. The journal can go on from there.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct SyncedPlace {
+    /// How often the place was forgotten. A sync counts only if that has not happened since it began.
+    pub(super) resets: u64,
+    pub(super) place: Option<Place>,
+}
 
 impl Log {
     /// The offset below which the batches survive a power cut.
@@ -18,60 +28,84 @@ impl Log {
         self.synced_offset.load(SeqCst).max(self.recovery_point())
     }
 
-    /// Whether `flush.messages` wants batches on disk that are not. Until they are, nothing above the
+    /// The offset below which the batches must be on disk before they are committed.
+    pub fn flush_owed_offset(&self) -> i64 {
+        self.flush_owed_offset.load(SeqCst)
+    }
+
+    /// Whether batches must be on disk that are not. Until they are, nothing above the
     /// [synced offset](Self::synced_offset) may be committed.
     pub fn is_flush_owed(&self) -> bool {
         // A truncation may have removed the batches for which it was owed.
-        let owed = self.flush_owed_offset.load(SeqCst);
-        self.synced_offset() < owed.min(self.log_end_offset())
+        self.synced_offset() < self.flush_owed_offset().min(self.log_end_offset())
     }
 
-    /// Records that `flush.messages` requires the batches below `offset` on disk. The caller holds the writer lock, and
-    /// calls this before it publishes those batches.
+    /// Records that those of the log's batches that lie below `offset` may have been written with `acks=all`. Does
+    /// nothing if the log's settings do not ask for a sync of such batches.
+    pub fn owe_flush_for_acks_all(&self, offset: i64) {
+        if self.config.load().highwater_flush_acks_all {
+            self.owe_flush_below(offset.min(self.log_end_offset()));
+        }
+    }
+
+    /// Records that the batches below `offset` must be on disk. An append calls this before it publishes its batches.
     pub(super) fn owe_flush_below(&self, offset: i64) {
-        debug_assert!(
-            self.writer.is_locked(),
-            "a flush is owed without the writer lock"
-        );
-        self.flush_owed_offset.store(offset, SeqCst);
+        self.flush_owed_offset.fetch_max(offset, SeqCst);
     }
 
-    /// Forces all batches to disk if `flush.messages` [requires a flush](Self::is_flush_owed) that has not happened
-    /// yet. Appends go on meanwhile.
+    /// Forces all batches to disk in their own segments, if [a flush is owed](Self::is_flush_owed). Appends go on
+    /// meanwhile.
     ///
     /// # Errors
     /// Those of [`Log::flush`].
     pub fn flush_owed(&self) -> Result<(), StorageError> {
+        let call = self.begin_call();
         let _flushing = self.flushing.lock();
         if !self.is_flush_owed() {
             return Ok(());
         }
         self.check_open()?;
-        let mut writer = self.writer.lock();
-        let (active, end_offset) = (self.active_segment()?, self.log_end_offset());
-        // Only a whole flush makes the name of a new segment durable, and the segments before it.
-        if active.base_offset() >= self.recovery_point() {
-            drop(writer);
-            return self.flush_locked(end_offset);
+        let writer = self.writer.lock();
+        let (segments, end_offset) = (self.segments.load_full(), self.log_end_offset());
+        let (active, synced) = (self.active_segment()?, *self.synced_place.lock());
+        let end = (writer.last_batch.filter(|_| active.size() > 0)).map(|last| Place {
+            segment_base_offset: active.base_offset(),
+            position: active.size(),
+            previous: BatchId::of(&last),
+        });
+        drop((writer, call));
+        let known = synced.place.map(|place| place.segment_base_offset);
+        let recovery_point = self.recovery_point();
+        let from = self.first_unsynced_offset().max(known.unwrap_or(0));
+        for segment in &segments.as_slice()[segments.index_for(from)..] {
+            // The watchdog sees each sync by itself, since a slow disk is no hung one.
+            let _call = self.begin_call();
+            let synced = self.location().log_dir.disk().sync_batches(segment);
+            self.on_synced(&segment.path(), synced)?;
         }
-        writer.on_flush_begun();
-        drop(writer);
-        let synced = self.location().log_dir.disk().sync_batches(&active);
-        self.on_synced(&active.path(), synced)?;
-        // After a truncation meanwhile, other batches may have these offsets. It has replaced the segment then.
-        let _writer = self.writer.lock();
-        if self.segments.load().contains(&active) {
-            self.synced_offset
-                .fetch_max(end_offset.min(self.log_end_offset()), SeqCst);
+        // Syncing a file does not make its name durable.
+        if active.base_offset() >= recovery_point && known != Some(active.base_offset()) {
+            let _call = self.begin_call();
+            self.sync_dir()?;
         }
+        self.on_durable(synced.resets, end_offset, end);
         Ok(())
     }
-}
 
-impl Writer {
-    /// Resets the counters for `flush.ms` and `flush.messages`: what is appended from now on counts towards the next
-    /// flush.
-    pub(super) fn on_flush_begun(&mut self) {
-        (self.unflushed_since_ms, self.unflushed_records) = (None, 0);
+    /// Notes that the log is durable up to `end_offset`, which is at `place`, by a sync that began after so many
+    /// `resets`.
+    pub(super) fn on_durable(&self, resets: u64, end_offset: i64, place: Option<Place>) {
+        let mut synced = self.synced_place.lock();
+        if synced.resets == resets {
+            synced.place = place;
+            self.synced_offset.fetch_max(end_offset, SeqCst);
+        }
+    }
+
+    /// Voids the syncs that are under way, and leaves the next one to the log's own segments. Call it before the files
+    /// change other than by an append.
+    pub(super) fn forget_synced_place(&self) {
+        let mut synced = self.synced_place.lock();
+        (synced.resets, synced.place) = (synced.resets + 1, None);
     }
 }

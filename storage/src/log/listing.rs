@@ -30,8 +30,11 @@ pub(super) const WHOLE_FROM: &str = "whole-from";
 /// The names of the files of an [outdated log](super::outdated).
 pub(super) const OUTDATED_LOG: &str = "outdated-log";
 pub(super) const OUTDATED_LOG_BEGUN: &str = "outdated-log.begun";
+/// The name of the file that tells of [lost records at the log's end](super::incomplete).
+pub(super) const INCOMPLETE: &str = "incomplete";
 /// The files above, which describe a log's records and must not outlive them.
-pub(crate) const LOG_STATE_FILES: [&str; 6] = [
+pub(crate) const LOG_STATE_FILES: [&str; 7] = [
+    INCOMPLETE,
     GAPS,
     HOLES,
     REMOVALS,
@@ -63,6 +66,7 @@ pub(super) struct Listing {
     pub(super) has_mark: bool,
     pub(super) has_evicted: bool,
     pub(super) has_holes: bool,
+    pub(super) is_incomplete: bool,
     pub(super) has_gaps: bool,
     pub(super) has_removals: bool,
     pub(super) has_whole_from: bool,
@@ -114,6 +118,8 @@ impl Listing {
                 listing.has_mark = true;
             } else if name == HOLES {
                 listing.has_holes = true;
+            } else if name == INCOMPLETE {
+                listing.is_incomplete = true;
             } else if name == GAPS {
                 listing.has_gaps = true;
             } else if name == REMOVALS {

@@ -49,6 +49,9 @@ mod gaps;
 mod group_commit;
 mod holes;
 mod idle;
+mod incomplete;
+mod journal_replay;
+mod journaling;
 mod listing;
 mod lookup;
 mod lost_markers;
@@ -92,10 +95,10 @@ pub(crate) use future::FutureLog;
 use highwater_host::aside;
 pub(crate) use holes::check_complete;
 pub(crate) use idle::LogsInUse;
+pub use journaling::{JournalRelease, RoundOutcome, flush_owed_together};
 pub(crate) use listing::LOG_STATE_FILES;
 pub use outdated::OutdatedLog;
 use parking_lot::{Mutex, RwLock};
-use recovery_mark::LastBatch;
 pub(crate) use recovery_mark::RECOVERY_MARK;
 pub use removals::{CopySource, Removals};
 use roll_clock::RollClock;
@@ -112,6 +115,7 @@ use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::log_dir::LogDir;
 use crate::producer_state::ProducerStateManager;
+use crate::record_batch::BatchHeader;
 use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, Segment};
 pub use crate::types::AppendOrigin;
@@ -190,7 +194,9 @@ pub struct Log {
     recovery_point: AtomicI64,
     /// The batches below are on disk, though their index entries may not be; see [`group_commit`].
     synced_offset: AtomicI64,
-    /// `flush.messages` requires the batches below this offset to be on disk before they are committed.
+    /// Held for moments only, and no other lock is taken meanwhile.
+    synced_place: Mutex<group_commit::SyncedPlace>,
+    /// The batches below this offset must be on disk before they are committed.
     flush_owed_offset: AtomicI64,
     /// Where an [expected truncation](Self::expect_truncation) will end the log; `i64::MAX` without one.
     expected_end_offset: AtomicI64,
@@ -209,6 +215,8 @@ pub struct Log {
     misses_file: AtomicBool,
     /// Whether a power cut could bring back segments that were deleted from the start of the log.
     has_unsynced_deletion: AtomicBool,
+    /// See [`incomplete`].
+    is_incomplete: AtomicBool,
     /// The known [`holes`], in order of their offsets.
     holes: RwLock<Vec<holes::Hole>>,
     /// See [`Log::take_replaced_stand_in`].
@@ -269,14 +277,14 @@ struct Writer {
     /// Decides when the active segment's indexes get their next entry.
     index_builder: IndexBuilder,
     roll_clock: RollClock,
-    /// Identifies the log's last batch for a recovery mark. `None` from a start or a truncation until the next append.
-    last_batch: Option<LastBatch>,
+    /// The header of the log's last batch. `None` from a start or a truncation until the next append.
+    last_batch: Option<BatchHeader>,
     producers: ProducerStateManager,
     /// A failed append may have left bytes behind the published end, in the file or only on disk.
     tail_is_dirty: bool,
     /// When the oldest unflushed record was appended, for `flush.ms`.
     unflushed_since_ms: Option<i64>,
-    /// Records appended since the last flush.
+    /// Records appended since a flush last began or became due, for `flush.messages`.
     unflushed_records: i64,
 }
 

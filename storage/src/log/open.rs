@@ -1,7 +1,8 @@
 //! Opens a log: recovers its segments, then makes leader epochs and producer state agree with them.
 //!
 //! 1. List the directory, complete an interrupted swap of compaction, and remove temporary files.
-//! 2. [Verify the segments](super::recovery) from the recovery point on, and cut off a torn tail.
+//! 2. [Replay the journal](super::journal_replay), [verify the segments](super::recovery) from the recovery point on,
+//!    and cut off a torn tail.
 //! 3. Look for [changes from outside](super::outside_changes) and for [holes](super::holes). If the files contradict
 //!    the checkpoint, verify again from further back.
 //! 4. [Abort the transactions](super::lost_markers) whose markers may have been in a hole.
@@ -25,6 +26,8 @@ use super::epoch_check::EpochCheck;
 use super::evicted_producers::load_evicted_files;
 use super::holes::{extents, remember_holes};
 use super::idle::Idleness;
+use super::incomplete::mark_as_incomplete;
+use super::journal_replay::replay;
 use super::listing::{Listing, remove};
 use super::producer_recovery::recover_producers;
 use super::producers::Replay;
@@ -72,11 +75,18 @@ impl OpenLog {
         listing.remove_leftovers(&dir, self.recovery_point)?;
         let mut stand_ins = listing.take_stand_ins(&dir)?;
         let mut epochs = LeaderEpochCache::open(&dir)?;
-        let segments = self.open_segments(&dir, &listing)?;
+        let mut segments = self.open_segments(&dir, &listing)?;
         let mut mark = (listing.has_mark && !self.was_clean)
             .then(|| RecoveryMark::read(&dir))
             .flatten()
             .filter(|mark| mark.fits(&segments, self.recovery_point));
+        let tails = self.journaled_tails()?;
+        let marked_below = mark.as_ref().map_or(0, RecoveryMark::offset);
+        if replay(&dir, &tails, self.recovery_point.max(marked_below))? {
+            segments = self.open_segments(&dir, &listing)?;
+        }
+        let journaled_below = tails.last().map_or(0, |it| it.end().previous.next_offset);
+        let synced_below = self.recovery_point.max(journaled_below);
         let trust = match &mark {
             _ if self.was_clean => Trust::Headers,
             // From the last batch before the mark, so that its segment is completed even if it was being rolled.
@@ -84,6 +94,7 @@ impl OpenLog {
             None => Trust::NothingFrom(self.recovery_point),
         };
         let (mut segments, mut tail) = self.recover_segments(&dir, &listing, segments, trust)?;
+        self.look_for_lost_end(&mut listing, tail.next_offset, synced_below)?;
         let least_end_offset = self.recovery_point.max(self.log_start_offset.unwrap_or(0));
         mark.take_if(|mark| tail.next_offset < mark.offset().max(least_end_offset));
         if listing.has_mark && mark.is_none() {
@@ -112,6 +123,7 @@ impl OpenLog {
             let all = self.open_segments(&dir, &listing)?;
             (segments, tail) =
                 self.recover_segments(&dir, &listing, all, Trust::NothingFrom(offset))?;
+            self.look_for_lost_end(&mut listing, tail.next_offset, synced_below)?;
             self.log_dir
                 .recovery_points
                 .lower(&self.topic_partition, tail.next_offset)?;
@@ -208,6 +220,26 @@ impl OpenLog {
             tracing::warn!(topic_partition = %log.topic_partition, %error, "cannot flush the recovered segments");
         }
         Ok(log)
+    }
+
+    /// Marks the log as [incomplete](super::incomplete) if it ends at `end_offset` although it was `synced_below` a
+    /// later one, or if nobody can tell. The journal's tails beyond that end must not come back among new records.
+    fn look_for_lost_end(
+        &self,
+        listing: &mut Listing,
+        end_offset: i64,
+        synced_below: i64,
+    ) -> Result<(), StorageError> {
+        let (journal, name) = (&self.log_dir.journal, &self.topic_partition);
+        let is_short = end_offset.max(self.log_start_offset.unwrap_or(0)) < synced_below;
+        if (is_short || journal.was_damaged()) && !listing.is_incomplete && !self.is_metadata() {
+            mark_as_incomplete(&self.dir)?;
+            listing.is_incomplete = true;
+        }
+        if is_short {
+            journal.cut(&self.log_dir, std::slice::from_ref(name), end_offset)?;
+        }
+        Ok(())
     }
 
     /// Whether this is the log of the cluster metadata.
@@ -469,6 +501,7 @@ impl OpenLog {
             first_unstable_offset: AtomicI64::new(NO_UNSTABLE_OFFSET),
             recovery_point: AtomicI64::new(self.recovery_point.clamp(0, log_end_offset)),
             synced_offset: AtomicI64::new(0),
+            synced_place: Mutex::default(),
             flush_owed_offset: AtomicI64::new(0),
             expected_end_offset: AtomicI64::new(i64::MAX),
             idleness: Idleness::default(),
@@ -480,6 +513,7 @@ impl OpenLog {
             has_stale_gaps: AtomicBool::new(false),
             misses_file: AtomicBool::new(false),
             has_unsynced_deletion: AtomicBool::new(false),
+            is_incomplete: AtomicBool::new(listing.is_incomplete),
             holes: RwLock::default(),
             replaced_stand_in: Mutex::default(),
             truncated: Mutex::new(listing.truncated.clone()),

@@ -85,6 +85,7 @@ impl Log {
         }
         let (from, partition) = (self.location(), &self.topic_partition);
         target.sync_names()?;
+        (target.journal).forget(target, std::slice::from_ref(partition))?;
         target
             .high_watermarks
             .set(partition, self.high_watermark())?;
@@ -97,6 +98,7 @@ impl Log {
         if future.missing_bytes(&self.segments.load()) > max_bytes {
             return Ok(false);
         }
+        self.forget_synced_place();
         let mut synced = {
             let _writer = self.writer.lock();
             self.extent(&self.epochs.read())

@@ -200,6 +200,7 @@ impl Log {
         // The list first, then the ends: a reader that sees an end also sees that its list is old.
         self.segments.store(Arc::new(SegmentList::new(list)));
         self.log_end_offset.store(new_end, Ordering::Release);
+        self.flush_owed_offset.fetch_min(new_end, Ordering::SeqCst);
         self.high_watermark.fetch_min(new_end, Ordering::AcqRel);
         // The batch that held the log start offset may have been removed. If it is fetched again, it comes back whole.
         self.log_start_offset.fetch_min(new_end, Ordering::AcqRel);
@@ -310,7 +311,9 @@ impl Log {
         self.log_start_offset.store(offset, Ordering::Release);
         self.high_watermark.store(offset, Ordering::Release);
         self.recovery_point.store(offset, Ordering::Release);
+        self.forget_synced_place();
         self.synced_offset.store(offset, Ordering::SeqCst);
+        self.flush_owed_offset.fetch_min(offset, Ordering::SeqCst);
         writer.index_builder = IndexBuilder::new();
         writer.roll_clock = RollClock::of_old_segment(0);
         writer.tail_is_dirty = false;

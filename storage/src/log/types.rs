@@ -26,7 +26,7 @@ pub struct AppendInfo {
     /// How much was written.
     pub size_bytes: usize,
     pub records_count: i64,
-    /// `flush.messages` is reached: to be flushed before the append is acknowledged.
+    /// The batch has to be flushed before it is acknowledged: for `acks=all`, or since `flush.messages` is reached.
     pub is_flush_due: bool,
 }
 

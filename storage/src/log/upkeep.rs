@@ -288,8 +288,8 @@ impl Log {
         drop(writer);
         rewrites.marked_producers = producers.entries.len() as u64;
         let marked = &segments.as_slice()[segments.index_for(end_offset - 1)];
-        let last_batch =
-            last_batch.or_else(|| Some(LastBatch::of(&marked.last_before(end_offset).ok()??)));
+        let last_batch = last_batch.or_else(|| marked.last_before(end_offset).ok()?);
+        let last_batch = last_batch.as_ref().map(LastBatch::of);
         let Some(last_batch) = last_batch.filter(|last| last.next_offset == end_offset) else {
             return Ok(None);
         };

@@ -62,7 +62,7 @@ impl LogManager {
                         Err(StorageError::corrupt(dir, "opening the log panicked"))
                     });
                 match result {
-                    Ok(log) => opened.push((topic_partition.clone(), Arc::new(log))),
+                    Ok(log) => opened.push((topic_partition.clone(), log)),
                     Err(error) => self.put_offline(topic_partition, error),
                 }
             }
@@ -94,6 +94,10 @@ impl LogManager {
         drop(logs);
         let logs = self.logs();
         logs.iter().for_each(|log| self.in_use.register(log));
+        let offline = self.offline.lock().clone();
+        for log_dir in &self.dirs {
+            (log_dir.journal).on_all_opened(|name| offline.contains_key(name));
+        }
         self.lower_high_watermark_checkpoints(&logs);
         self.write_missing_recovery_points();
         self.write_missing_log_starts();
@@ -131,7 +135,7 @@ impl LogManager {
             if log.topic_id().is_none() && log.log_end_offset() > 0 {
                 return Err(offline("the log has records but no topic id".to_owned()));
             }
-            Ok(Arc::new(log))
+            Ok(log)
         };
         let log = open().inspect_err(|error| {
             (self.offline.lock()).insert(topic_partition.clone(), error.clone());

@@ -48,6 +48,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use cleaner::Passes;
@@ -258,6 +259,13 @@ impl LogManager {
         self.data_dirs().iter().any(|dir| dir.calls.hangs())
     }
 
+    /// How long a sync takes at least in the log directory `path`, if the latest ones were all slow. Does not touch the
+    /// disk.
+    pub fn slow_sync_time(&self, path: &Path) -> Option<Duration> {
+        let log_dir = self.dirs.iter().find(|dir| dir.path() == path)?;
+        log_dir.journal.slow_sync_time()
+    }
+
     /// Restores the clean-shutdown markers that the start found, for a start that ends after logs were opened but
     /// before anything was written to them. The manager must not be used afterwards.
     ///
@@ -286,9 +294,9 @@ impl LogManager {
         dir: &Path,
         config: LogConfig,
         now_ms: i64,
-    ) -> Result<Log, StorageError> {
+    ) -> Result<Arc<Log>, StorageError> {
         self.adopt_cleaner_offset(log_dir, topic_partition)?;
-        OpenLog {
+        let log = OpenLog {
             topic_partition: topic_partition.clone(),
             log_dir: Arc::clone(log_dir),
             dir: dir.to_owned(),
@@ -302,7 +310,10 @@ impl LogManager {
             now_ms,
         }
         .open()
-        .or_else(|error| check_link(dir).and(Err(error)))
+        .or_else(|error| check_link(dir).and(Err(error)))?;
+        let log = Arc::new(log);
+        (log_dir.journal).on_opened(topic_partition, Arc::<Log>::downgrade(&log));
+        Ok(log)
     }
 
     /// The partition's log, if it is here and online.
@@ -335,7 +346,7 @@ impl LogManager {
             Some(log) => log,
             None => {
                 self.remove_clean_marks()?;
-                let log = Arc::new(self.create_or_open(topic_partition, config, now_ms)?);
+                let log = self.create_or_open(topic_partition, config, now_ms)?;
                 self.insert(&log);
                 log
             }
@@ -362,7 +373,7 @@ impl LogManager {
         topic_partition: &TopicPartition,
         config: LogConfig,
         now_ms: i64,
-    ) -> Result<Log, StorageError> {
+    ) -> Result<Arc<Log>, StorageError> {
         let name = topic_partition.to_string();
         let preferred = self.moves.preferred_dirs.lock().remove(topic_partition);
         for log_dir in self.dirs_for(topic_partition) {
@@ -384,7 +395,7 @@ impl LogManager {
         };
         for log_dir in candidates {
             match self.create_in(log_dir, topic_partition, config.clone(), now_ms) {
-                Ok(log) => return Ok(log),
+                Ok(log) => return Ok(Arc::new(log)),
                 Err(failed) => {
                     tracing::error!(
                         %topic_partition, log_dir = %log_dir.path().display(), error = %failed,

@@ -45,8 +45,8 @@ impl LogManager {
     }
 
     /// Flushes logs whose `flush.ms` is over and segments that were rolled, builds damaged indexes again, and
-    /// closes idle files. Syncs the log directory if partitions were created or deleted. Takes logs offline whose
-    /// files were removed from outside.
+    /// closes idle files. Syncs the log directory if partitions were created or deleted, and releases the journal's
+    /// full files. Takes logs offline whose files were removed from outside.
     ///
     /// Each [directory](Self::dir_count) has a call of its own, by its number, so that a slow disk holds up no other.
     pub fn run_flush(&self, dir: usize, now_ms: i64) {
@@ -73,6 +73,7 @@ impl LogManager {
                 tracing::error!(topic_partition = %log.topic_partition(), %error, "flush failed");
             }
         });
+        log_dir.journal.release_full_files(log_dir);
     }
 
     /// Removes deleted segments and partition directories whose `file.delete.delay.ms` is over; all of them if their
@@ -117,11 +118,13 @@ impl LogManager {
                 first_error.get_or_insert(error);
                 continue;
             }
+            let removed = log_dir.journal.remove(log_dir);
             // An offline log was not flushed, so it must be recovered when it comes back.
             if is_any_offline || failed_dirs.iter().any(|failed| failed == path) {
                 continue;
             }
-            if let Err(error) = (CleanShutdownMark { broker_epoch }).write(path) {
+            let mark = CleanShutdownMark { broker_epoch };
+            if let Err(error) = removed.and_then(|()| mark.write(path)) {
                 first_error.get_or_insert(error);
             }
         }

@@ -282,6 +282,14 @@ impl Segment {
         Ok(slice)
     }
 
+    /// A copy of `len` published bytes from `position` on. It is read without a map, which a follower has no other use
+    /// for.
+    pub(crate) fn copy(&self, position: u32, len: u32) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; len as usize];
+        fs::read_exact_at(&*self.log.file()?, &mut bytes, position.into())?;
+        Ok(bytes)
+    }
+
     /// Fails if the segment has had a read error, or its file was shortened from outside; its maps show zeros then.
     /// Call it after reading from a map and before drawing conclusions from the bytes.
     pub(crate) fn check_readable(&self) -> Result<(), StorageError> {

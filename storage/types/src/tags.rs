@@ -22,6 +22,10 @@ tags! {
     ROOM_TAG = 0x4857 in ["FetchRequest"];
     /// What the leader's cleaner has removed from a compacted partition.
     REMOVALS_TAG = 0x4859 in ["FetchResponse.PartitionData"];
+    /// The offset below which a follower has to sync its log, if the response has records below it.
+    FLUSH_TAG = 0x485A in ["FetchResponse.PartitionData"];
+    /// The offset below which a follower's log is synced, while it owes a sync. The fetch then acknowledges no more.
+    SYNCED_TAG = 0x4857 in ["FetchRequest.FetchPartition"];
     /// The condition of a conditional append.
     CONDITION_TAG = 0x4857 in ["ProduceRequest"];
 

@@ -98,8 +98,13 @@ impl Scene {
             topic_id: self.image.topic("t").unwrap().id,
             partition: 0,
             partition_epoch: partition(&self.image).partition_epoch,
+            intact: match end {
+                Some(_) => Intact::Whole {
+                    log_start_offset: 0,
+                },
+                None => Intact::Unknown,
+            },
             end,
-            intact: Intact::Unknown,
         }
     }
 

@@ -50,7 +50,7 @@ impl SlowStep {
     }
 }
 
-/// Appends the `fetched` records of the fetch at `sent` to `partition`, without a flush.
+/// Appends the `fetched` records of the fetch at `sent` to `partition`, and notes the flush that they need.
 /// `starts_in_gaps` are the leader epochs, with their start offsets, that begin at offsets which
 /// compaction has removed.
 pub(super) fn append(
@@ -59,12 +59,17 @@ pub(super) fn append(
     fetched: &FetchedRecords,
     starts_in_gaps: &[(LeaderEpoch, i64)],
 ) -> Result<FollowerAppend, FollowError> {
-    partition.append_as_follower(
+    let appended = partition.append_as_follower(
         sent,
         &fetched.records,
         starts_in_gaps,
         fetched.high_watermark,
         fetched.log_start_offset,
         clock::now_ms(),
-    )
+    );
+    // An append that fails may have written some of the records.
+    if let Some(offset) = fetched.flush_offset {
+        partition.log().owe_flush_for_acks_all(offset);
+    }
+    appended
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use highwater_storage::StorageError;
 
 use super::answered::{Answered, SlowStep, append};
+use super::followed::Followed;
 use super::session::FetchSession;
 use super::task::Fetcher;
 use crate::runtime::condition::Obstacle;
@@ -20,8 +21,13 @@ use crate::state::follower::{
 
 /// After appending this many bytes, the fetcher yields its thread to other tasks.
 const BYTES_BETWEEN_YIELDS: usize = 1 << 20;
-/// A fetcher waits at least this long for its flushes, however small `replica.fetch.wait.max.ms`
-/// is.
+/// After a small response, the next fetch waits so long for the flushes. On a fast disk it then
+/// reports them too, which saves two requests.
+const BRIEF_FLUSH_WAIT: Duration = Duration::from_millis(2);
+/// The records of a larger response are synced while the next ones arrive.
+const SMALL_RESPONSE_BYTES: usize = 256 << 10;
+/// A fetcher waits at least this long for a flush that must precede the fetch, however small
+/// `replica.fetch.wait.max.ms` is.
 const MIN_FLUSH_WAIT: Duration = Duration::from_millis(200);
 /// The error with which a leader refuses a fetcher that is not authorized to replicate.
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
@@ -42,6 +48,7 @@ impl Fetcher {
         // The last of several partitions with records may have got only the remainder of the
         // response's limit. It keeps its place, or it could be the last in every response.
         let served = answers.iter().filter(|it| record_bytes(it) > 0).count();
+        let response_bytes: usize = answers.iter().map(record_bytes).sum();
         let mut turns = served.saturating_sub(1).max(1);
         for answer in answers {
             let key = (answer.topic_id, answer.partition);
@@ -62,13 +69,16 @@ impl Fetcher {
                 sent,
             };
             unyielded += bytes;
+            if (answer.answer.as_ref()).is_ok_and(|it| it.flush_offset.is_some()) {
+                (answered.followed.has_named_flush).store(true, Ordering::Relaxed);
+            }
             let partition = &answered.followed.partition;
             if let Some(slow_step) = self.on_answer(&answered, answer.answer) {
                 self.begin_slow_step(answered, slow_step);
                 has_begun_slow_step = true;
-            } else if partition.log().is_flush_owed() {
+            } else if bytes > 0 && partition.log().is_flush_owed() {
                 partition.flush_soon();
-                flushing.push(Arc::clone(partition));
+                flushing.push(answered.followed);
             }
             if unyielded >= BYTES_BETWEEN_YIELDS {
                 unyielded = 0;
@@ -79,16 +89,27 @@ impl Fetcher {
             self.until_slow_steps_hold_little().await;
         }
         if !flushing.is_empty() {
-            let all = async {
-                for partition in flushing {
-                    partition.flushed().await;
-                }
-            };
-            // The other partitions do not wait long for a slow disk: the next fetch leaves out those that are late.
-            let longest = self.context.settings().replica_fetch_wait_max_ms;
-            let longest = Duration::from_millis(longest.unsigned_abs().into());
-            let _ = tokio::time::timeout(longest.max(MIN_FLUSH_WAIT), all).await;
+            self.wait_for_flushes(&flushing, response_bytes).await;
         }
+    }
+
+    /// Waits, for a limited time, for the flushes that a response with `bytes` of records has made due. The next fetch
+    /// reports how far those that are late have come, or leaves their partitions out.
+    async fn wait_for_flushes(&self, flushing: &[Arc<Followed>], bytes: usize) {
+        let longest = if flushing.iter().any(|it| it.has_to_flush_first()) {
+            let longest = self.context.settings().replica_fetch_wait_max_ms;
+            Duration::from_millis(longest.unsigned_abs().into()).max(MIN_FLUSH_WAIT)
+        } else if bytes <= SMALL_RESPONSE_BYTES {
+            BRIEF_FLUSH_WAIT
+        } else {
+            return;
+        };
+        let all = async {
+            for followed in flushing {
+                followed.partition.flushed().await;
+            }
+        };
+        let _ = tokio::time::timeout(longest, all).await;
     }
 
     /// Handles one partition of a Fetch response. What is quick, such as a plain append or a

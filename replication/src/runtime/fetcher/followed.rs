@@ -39,11 +39,20 @@ pub(super) struct Followed {
     pub(super) is_blocked: AtomicBool,
     /// No answer has been carried out since the last error.
     is_set_back: AtomicBool,
+    /// The leader has named an offset to flush, and so will read how far this replica has synced.
+    pub(super) has_named_flush: AtomicBool,
 }
 
 impl Followed {
     pub(super) fn on_answered(&self) {
         self.is_set_back.store(false, Ordering::Relaxed);
+    }
+
+    /// Whether the next fetch has to wait for a flush that is owed. A leader that does not read the
+    /// synced offset takes a fetch for an acknowledgement of all, which `flush.messages` forbids.
+    pub(super) fn has_to_flush_first(&self) -> bool {
+        !self.has_named_flush.load(Ordering::Relaxed)
+            && self.partition.log().config().has_flush_messages()
     }
 
     /// Notes that the log has taken a change, so that it no longer counts as blocked.
@@ -85,7 +94,7 @@ struct Inner {
     back_offs: BTreeSet<(i64, Key)>,
     /// The limits of the last fetch.
     limits: Limits,
-    /// Whether a slow step, the flush after one, or the storing of a log start has ended since the last fetch.
+    /// Whether a slow step, a flush, or the storing of a log start has ended since the last fetch.
     has_returned: bool,
     has_ended: bool,
     /// Why the last fetch has failed as a whole.
@@ -104,6 +113,8 @@ struct Entry {
     rank: u64,
     /// The log start offset when the last fetch was built.
     log_start_offset: i64,
+    /// The synced offset then, if a flush was owed.
+    synced_offset: Option<i64>,
     /// The last error.
     setback: Option<Box<Obstacle>>,
 }
@@ -224,21 +235,21 @@ impl FollowedPartitions {
     /// Marks a partition as changed, so that the next fetch reads its log and settings again.
     /// Returns whether it is still followed.
     pub(super) fn on_woken(&self, followed: &Followed) -> bool {
-        let is_joining = {
+        let is_followed = {
             let mut inner = self.inner.lock();
-            let is_joining = inner.change(followed, |entry| entry.is_joining);
-            // After a slow step, the partition may have waited for the flush that has now woken it.
-            inner.has_returned |= is_joining == Some(true);
-            // A DeleteRecords may be waiting for the log start that has now been stored.
+            let is_followed = inner.change(followed, |_| ()).is_some();
+            // A DeleteRecords may be waiting for the log start that has now been stored, or a producer for the flush.
             let stored = followed.partition.stored_log_start.get();
-            let is_news = inner
-                .entry(followed)
-                .is_some_and(|it| it.state.is_some() && it.log_start_offset < stored);
+            let synced = followed.partition.synced_offset_if_owing();
+            let is_news = inner.entry(followed).is_some_and(|it| {
+                let has_flushed = it.synced_offset.is_some() && it.synced_offset != synced;
+                it.state.is_some() && (it.log_start_offset < stored || has_flushed)
+            });
             inner.has_returned |= is_news;
-            is_joining
+            is_followed
         };
         self.changed.notify_one();
-        is_joining.is_some()
+        is_followed
     }
 
     /// Leaves a partition out of fetches while a slow step runs for it: work that waits for the
@@ -358,12 +369,14 @@ impl Inner {
                 woken: Arc::default(),
                 is_blocked: AtomicBool::new(false),
                 is_set_back: AtomicBool::new(false),
+                has_named_flush: AtomicBool::new(false),
             }),
             state: None,
             is_in_slow_step: false,
             is_joining: true,
             rank: self.last_rank,
             log_start_offset: 0,
+            synced_offset: None,
             setback: None,
         };
         self.remove(&key);
@@ -429,15 +442,14 @@ impl Inner {
         } else if self.throttled.remove(&key) {
             partition.leave_throttle();
         }
-        // A fetch acknowledges all that the log has, so it must wait for a flush that
-        // `flush.messages` asks for.
-        let is_flushed = !log.is_flush_owed();
+        entry.synced_offset = partition.synced_offset_if_owing();
         // A failed flush schedules its own retry.
-        if !is_flushed && partition.flush_error().is_none() {
+        if entry.synced_offset.is_some() && partition.flush_error().is_none() {
             partition.flush_soon();
         }
         entry.log_start_offset = partition.log_start_to_report();
-        let is_ready = is_flushed && state.is_ready(now_ms) && !entry.is_in_slow_step;
+        let waits_for_flush = entry.synced_offset.is_some() && entry.followed.has_to_flush_first();
+        let is_ready = !waits_for_flush && state.is_ready(now_ms) && !entry.is_in_slow_step;
         let is_held_back = || {
             is_throttled
                 && self.limits.is_throttle_exceeded
@@ -453,6 +465,7 @@ impl Inner {
                 partition: topic_id_partition(partition),
                 position: state.position(),
                 log_start_offset: entry.log_start_offset,
+                synced_offset: entry.synced_offset,
                 high_watermark: log.high_watermark(),
                 max_bytes,
             },

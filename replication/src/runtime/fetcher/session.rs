@@ -163,6 +163,7 @@ impl FetchSession {
 fn has_changed(told: &FetchPartition, wanted: &FetchPartition) -> bool {
     told.position != wanted.position
         || told.log_start_offset != wanted.log_start_offset
+        || told.synced_offset != wanted.synced_offset
         || told.max_bytes != wanted.max_bytes
 }
 
@@ -187,6 +188,7 @@ mod tests {
                 last_fetched_epoch: None,
             },
             log_start_offset: 0,
+            synced_offset: None,
             high_watermark: 0,
             max_bytes: 1,
         };

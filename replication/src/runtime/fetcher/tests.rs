@@ -59,6 +59,7 @@ impl Leader {
     fn look(&self, request: &FetchRequest, is_first_look: bool) -> Option<FetchedPartition> {
         let key = key_of(&self.partition);
         let position = self.position(&key)?;
+        let synced_offset = self.told.lock().0.get(&key)?.synced_offset;
         let fetch_offset = position.fetch_offset;
         let read = self.partition.read_for_follower(
             PartitionReadRequest {
@@ -73,6 +74,7 @@ impl Leader {
                     fetch_offset,
                     log_start_offset: 0,
                     can_append: true,
+                    synced_offset,
                 },
                 is_first_look,
                 answered_ms: None,
@@ -93,6 +95,7 @@ impl Leader {
                     diverging_epoch,
                     records,
                     removals: read.removals,
+                    flush_offset: read.flush_offset,
                 })
             }
             Err(error) => Err(leader_error(&error)),
@@ -148,6 +151,7 @@ impl Leader {
                 diverging_epoch: None,
                 records: Bytes::new(),
                 removals: None,
+                flush_offset: None,
             }),
         };
         self.position(&key).map(|_| fetched).into_iter().collect()

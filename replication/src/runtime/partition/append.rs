@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use highwater_host::{aside, clock, task};
 use highwater_storage::record_batch::{Effort, RecordBatchBuilder, ValidatedBatch};
-use highwater_storage::{AppendError, AppendInfo, AppendOrigin, LeaderEpoch, TxnCheck};
+use highwater_storage::{AppendError, AppendInfo, AppendOrigin, Durability, LeaderEpoch, TxnCheck};
 
 use super::role::Partition;
 use super::view::RoleView;
@@ -78,8 +78,8 @@ pub struct Appended {
 struct Progress {
     led_since: LeaderEpoch,
     high_watermark: i64,
-    /// This is the only replica, and its high watermark waits for a flush, possibly that of an
-    /// earlier batch.
+    /// This is the only replica, and its high watermark waits for a flush under `flush.messages`,
+    /// possibly that of an earlier batch.
     is_held_back_alone: bool,
 }
 
@@ -107,7 +107,7 @@ impl Partition {
     /// decompressed.
     ///
     /// It appends the first batch and as many more as the log writes together with it, and returns
-    /// a result for each. Even with `acks=1` that result may have a flush to wait for.
+    /// a result for each. Under `flush.messages`, even `acks=1` may have a flush to wait for.
     ///
     /// # Errors
     /// Not the leader, or not in the epoch of the `options`; too few in-sync replicas for
@@ -130,6 +130,10 @@ impl Partition {
         if origin == AppendOrigin::Client {
             self.check_not_cut_off()?;
         }
+        let wanted = match acks {
+            Acks::All => Durability::Synced,
+            Acks::Leader | Acks::None => Durability::Cached,
+        };
         let all = batches.as_ref().map_or(&[][..], AsRef::as_ref);
         let bytes = all.iter().map(ValidatedBatch::size_in_bytes).sum();
         let (infos, progress) = self.append_with(place.leader_epoch(), acks, bytes, |leader| {
@@ -147,6 +151,7 @@ impl Partition {
                 leader.leader_epoch(),
                 origin,
                 check,
+                wanted,
                 now_ms,
             )?;
             if !leader.followers().is_empty() {
@@ -282,7 +287,9 @@ impl Partition {
         let progress = Progress {
             led_since: leader.led_since(),
             high_watermark: self.log.high_watermark(),
-            is_held_back_alone: is_flush_owed && leader.followers().is_empty(),
+            is_held_back_alone: is_flush_owed
+                && leader.followers().is_empty()
+                && self.log.config().has_flush_messages(),
         };
         drop(role);
         if let Some(high_watermark) = next {

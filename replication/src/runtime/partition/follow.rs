@@ -149,7 +149,7 @@ impl Partition {
 
     /// Appends the `records` that the leader returned for the fetch at `sent`, adopts the leader's
     /// high watermark and log start offset, and wakes the consumers that wait. A flush that
-    /// `flush.messages` asks for is left to the caller. `starts_in_gaps` lists, in ascending order,
+    /// is owed is left to the caller. `starts_in_gaps` lists, in ascending order,
     /// the leader epochs that begin at offsets which compaction has removed.
     ///
     /// # Errors

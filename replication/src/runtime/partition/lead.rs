@@ -88,6 +88,9 @@ impl Partition {
             self.note_follower(replica, found.checked_in, follower.answered_ms);
         }
         read.removals = removals;
+        // Sampled after the read, so that it covers each batch that was read.
+        let owed = self.log.flush_owed_offset();
+        read.flush_offset = (read.records.is_some() && fetch.fetch_offset < owed).then_some(owed);
         // Sampled after the acknowledgement, which may have moved the high watermark. They may lie
         // beyond the records read: the follower limits them to its own log end.
         read.log_start_offset = self.log.log_start_offset();

@@ -79,6 +79,8 @@ pub(super) struct DeferredEffects {
     pub(super) proposal: Option<IsrProposal>,
     /// The role, the ISR or the settings have changed, so every waiting request has to check again.
     pub(super) wake_all: bool,
+    /// The high watermark may have been held back for a flush that nobody has queued.
+    pub(super) flush: bool,
 }
 
 /// What a change of the metadata means for the fetcher of a partition.
@@ -287,12 +289,23 @@ impl Partition {
         next: Leadership,
     ) -> Result<(FetcherChange, DeferredEffects), PartitionError> {
         self.report_restored_segment(&next.replicas);
+        if next.leader.is_some() {
+            self.log.on_leader_elected();
+        }
         self.apply_recorded_deletions(next.leader == Some(self.context.local_broker()));
         let offsets = self.offsets();
         let was_leader = role.replica.as_leader().is_some();
         let change = self
             .context
             .at_this_moment(|moment| role.replica.on_leadership(&next, offsets, moment));
+        if let RoleChange::Leader {
+            is_new_epoch: true, ..
+        }
+        | RoleChange::Follower { is_new_epoch: true } = change
+        {
+            // After a start or an election, nobody knows with which `acks` the unsynced batches were written.
+            self.log.owe_flush_for_acks_all(offsets.log_end_offset);
+        }
         let (fetcher, deferred) = match change {
             RoleChange::Unchanged => return Ok((FetcherChange::None, DeferredEffects::default())),
             RoleChange::Leader {
@@ -358,7 +371,7 @@ impl Partition {
                 } else {
                     FetcherChange::None
                 };
-                (change, DeferredEffects::default())
+                (change, self.carry_out(role, LeaderEffects::default()))
             }
         };
         role.leadership = next;
@@ -412,6 +425,8 @@ impl Partition {
     /// Carries out the part of a leader's `effects` that needs the role lock, which is to set the
     /// high watermark. Returns the rest, for [`finish`](Self::finish).
     pub(super) fn carry_out(&self, role: &mut Role, effects: LeaderEffects) -> DeferredEffects {
+        // Read before `committable`: the periodic flush may sync the log at any time, and moves no high watermark.
+        let flush = self.log.is_flush_owed();
         let high_watermark = effects
             .high_watermark
             .and_then(|next| self.committable(next));
@@ -431,6 +446,7 @@ impl Partition {
             high_watermark,
             proposal: effects.proposal,
             wake_all: effects.isr_changed,
+            flush,
         }
     }
 
@@ -481,8 +497,7 @@ impl Partition {
     pub(super) fn finish(self: &Arc<Self>, deferred: DeferredEffects) {
         if deferred.wake_all {
             self.wake_all();
-            // A truncation that has failed may have left a flush owed.
-            if self.log.is_flush_owed() {
+            if deferred.flush {
                 self.flush_soon();
             }
         } else if let Some(high_watermark) = deferred.high_watermark {

@@ -136,7 +136,7 @@ fn log_end(log: &Log) -> LogEnd {
 
 /// The part of `log` that lacks nothing.
 fn intact(log: &Log) -> Intact {
-    if log.outdated_log().is_some() {
+    if log.outdated_log().is_some() || log.is_incomplete() {
         Intact::Unknown
     } else if log.first_hole().is_none() {
         let log_start_offset = log.log_start_offset();

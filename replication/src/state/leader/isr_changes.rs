@@ -66,8 +66,8 @@ impl LeaderState {
             return None;
         }
         let progress = self.follower(candidate)?;
-        let has_all = progress.log_end_offset >= log.high_watermark
-            && progress.log_end_offset >= self.epoch_start_offset;
+        let has_all = progress.acknowledged_offset >= log.high_watermark
+            && progress.acknowledged_offset >= self.epoch_start_offset;
         if !has_all || !self.is_isr_eligible(candidate, progress, moment) {
             return None;
         }

@@ -16,6 +16,8 @@ struct Leading {
     state: LeaderState,
     log: LogOffsets,
     now_ms: i64,
+    /// What the next fetches say about a flush that their follower owes.
+    synced_offset: Option<i64>,
     standings: Vec<(BrokerId, BrokerStanding)>,
 }
 
@@ -86,6 +88,7 @@ impl Leading {
             },
             log,
             now_ms: 1_000_000,
+            synced_offset: None,
             standings: all_active(),
         };
         let config = LeaderConfig {
@@ -126,6 +129,7 @@ impl Leading {
             fetch_offset,
             log_start_offset: 0,
             can_append: true,
+            synced_offset: self.synced_offset,
         };
         let epoch = self.state.leader_epoch();
         let end = self.log.log_end_offset;

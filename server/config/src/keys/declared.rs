@@ -135,6 +135,7 @@ settings! {
         "log.retention.check.interval.ms" as log_retention_check_interval_ms: Long = "300000", at_least(1) => "How often retention is checked.";
         "log.cleanup.policy": List = "delete", list_of(&["compact", "delete"]).cluster_wide() => "What happens to old records: delete, compact, or both.";
         "log.segment.delete.delay.ms": Long = "60000", at_least(0).cluster_wide() => "How long a deleted file stays on disk under its `.deleted` name.";
+        "log.flush.acks.all": Boolean = "true", cluster_wide() => "Whether a write with `acks=all`, or of a coordinator, is on the disk of each in-sync replica before it is acknowledged or read. With `false`, as in Apache Kafka, a power cut can lose it.";
         "log.flush.interval.messages": Long = "9223372036854775807", at_least(1).cluster_wide() => "Number of records after which a partition is flushed to disk (fsync).";
         "log.flush.interval.ms": Long, cluster_wide() => "Time after which a partition's records are flushed to disk (fsync).",
             requires |ms| ms >= 0, "at least 0 is expected";

@@ -1,5 +1,5 @@
 //! What will stop a broker unless somebody acts: a certificate that ends, and a disk that fills. Only what has
-//! happened is a problem.
+//! happened is a problem. A disk that syncs slowly gets a remark too.
 
 use std::collections::BTreeSet;
 
@@ -20,6 +20,7 @@ pub(crate) fn findings(reports: &[Report]) -> impl Iterator<Item = Finding> {
         certificates(reports, true),
         certificates(reports, false),
         disks(reports),
+        slow_syncs(reports),
     ]
     .into_iter()
     .flatten()
@@ -98,5 +99,30 @@ fn disks(reports: &[Report]) -> Option<Finding> {
         who,
         sentences,
     );
+    Some(finding.with(Severity::Fact))
+}
+
+fn slow_syncs(reports: &[Report]) -> Option<Finding> {
+    let all = reports.iter().flat_map(|report| {
+        let disks = report.replicas.iter().flat_map(|replicas| &replicas.disks);
+        disks.filter_map(|disk| {
+            let (directory, broker, ms) = (&disk.directory, report.broker, disk.slow_sync_ms?);
+            Some(format!("{directory} on broker {broker} ({ms} ms)"))
+        })
+    });
+    let slow = Some(listed(all)).filter(|slow| !slow.is_empty())?;
+    let sentences = vec![
+        (
+            Part::Subject,
+            format!("Each write with acks=all waits for a slow sync in {slow}."),
+        ),
+        (
+            Part::Remedy,
+            "Use a faster disk, or set log.flush.acks.all=false if a power cut may lose acknowledged records.".to_owned(),
+        ),
+    ];
+    let who = "all producers".to_owned();
+    let (symptom, about) = (Symptom::WritesFail, About::default());
+    let finding = Finding::of_parts(symptom, Cause::SlowSyncs, about, who, sentences);
     Some(finding.with(Severity::Fact))
 }

@@ -18,7 +18,7 @@ use crate::exposure::Loss;
 use crate::plan::{ip, one_of};
 use crate::settings::Timing;
 
-/// Parts of the names of files that are written in a compaction, a truncation, a roll, a new epoch, a deletion and a move.
+/// Parts of the names of files that are written in a compaction, a truncation, a roll, a new epoch, a deletion, a move and a round of the journal.
 const LOG_FILES: &[&str] = &[
     ".log.cleaned",
     ".swap",
@@ -32,6 +32,7 @@ const LOG_FILES: &[&str] = &[
     "-delete",
     "-future",
     "removals",
+    "journal-",
 ];
 pub(super) const METADATA_SNAPSHOT: &str = ".checkpoint";
 const MAX_ABSENCE_MS: u64 = 15_000;

@@ -31,7 +31,7 @@ type Fault = fn(&Stage<'_>, &mut Rng) -> Option<()>;
 const FAULTS: &[(Fault, u32)] = &[
     (process::crash, 10),
     (process::power_cut, 10),
-    (process::outage, 3),
+    (process::outage, 8),
     (process::restart, 8),
     (process::pause, 10),
     (process::overload, 3),

@@ -84,16 +84,22 @@ pub(super) fn power_cut(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     Some(())
 }
 
-/// All nodes die at the same moment. As many as the round allows lose power.
+/// All nodes die at the same moment. All of them lose power, or as many as the round allows.
 pub(super) fn outage(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let nodes = Some(stage.claim_all()).filter(|nodes| nodes.len() > 1)?;
-    announce("outage", format_args!("{} nodes", nodes.len()));
+    let cuts_all = rng.bool();
+    let name = if cuts_all {
+        "power cut of all"
+    } else {
+        "outage"
+    };
+    announce(name, format_args!("{} nodes", nodes.len()));
     thread::scope(|scope| {
         for node in nodes {
             let mut rng = rng.fork();
             scope.spawn(move || {
                 node.kill();
-                if stage.may_damage(node.plan) {
+                if cuts_all || stage.may_damage(node.plan) {
                     stage.damage(node.plan, Loss::Unsynced);
                     power_cycle(stage, &node, &mut rng);
                 } else {

@@ -18,6 +18,7 @@ use super::files;
 use super::judges::excuses::{Candidate, Damage, Election, Excuse, Missing};
 use super::judges::min_isr;
 use super::judges::rules::Rules;
+use super::judges::syncs::Syncs;
 use super::sample::{Contents, ReplicaSample};
 use crate::exposure::{Exposure, Loss};
 use crate::settings::Timing;
@@ -68,7 +69,7 @@ pub(super) struct Copies {
     given_up: Vec<GivenUp>,
     /// The lowest `min.insync.replicas` since all replicas were last in sync.
     promised_copies: usize,
-    is_flushed: bool,
+    syncs: Syncs,
     is_compacted: bool,
     /// The brokers of the replicas.
     brokers: BTreeMap<i32, Standing>,
@@ -84,7 +85,7 @@ impl Copies {
             damages: Vec::new(),
             given_up: Vec::new(),
             promised_copies: usize::MAX,
-            is_flushed: false,
+            syncs: Syncs::Nothing,
             is_compacted: false,
             brokers: BTreeMap::new(),
         }
@@ -125,6 +126,7 @@ impl Copies {
         {
             self.promised_copies = self.promised_copies.min(effective_min_isr);
         }
+        self.syncs = sample.syncs;
         let copy = self.copies.entry(node).or_default();
         let before = std::mem::replace(&mut copy.log, sample.contents.clone());
         copy.is_closed = false;
@@ -135,7 +137,14 @@ impl Copies {
             if (std::mem::take(&mut copy.has_hidden_harm) || !files::are_present(log_dirs))
                 && let Some(left) = before.left_in(&sample.contents, self.is_compacted)
             {
-                self.damages.push(Damage { node, before, left });
+                let is_unsynced = self.exposure.loss_of(node) == Some(Loss::Unsynced)
+                    && files::are_present(log_dirs);
+                self.damages.push(Damage {
+                    node,
+                    before,
+                    left,
+                    is_unsynced,
+                });
             }
         }
     }
@@ -197,8 +206,7 @@ impl Copies {
     }
 
     pub(super) fn on_lost_writes(&mut self, node: i32, lost: &[PathBuf]) {
-        // Such a topic has to survive the loss of any page cache.
-        if let Some(copy) = self.copies.get_mut(&node).filter(|_| !self.is_flushed) {
+        if let Some(copy) = self.copies.get_mut(&node) {
             copy.has_hidden_harm |= lost.iter().any(|file| files::belongs_to(file, &self.name));
         }
     }
@@ -243,9 +251,15 @@ impl Copies {
         let Some(loss) = self.exposure.loss_of(node) else {
             return;
         };
+        let is_unsynced = loss == Loss::Unsynced;
         // Such a topic has to survive the loss of any page cache.
-        if loss == Loss::Synced || !self.is_flushed {
-            self.damages.push(Damage { node, before, left });
+        if !(is_unsynced && self.syncs == Syncs::Everything) {
+            self.damages.push(Damage {
+                node,
+                before,
+                left,
+                is_unsynced,
+            });
         }
     }
 
@@ -263,8 +277,6 @@ impl Copies {
         let rules = TopicRules::of(image, topic, &ReplicationDefaults::default());
         let min_isr = min_isr::promised(&rules, state);
         self.promised_copies = self.promised_copies.min(min_isr);
-        let setting = |key| image.topic_configs(&topic.name)?.get(key);
-        self.is_flushed = setting("flush.messages").is_some_and(|value| &**value == "1");
         self.is_compacted |= Rules::is_compacted(image, &self.name.topic, &state.replicas);
         let unseen = unseen_election(before, state);
         let elected = unseen.as_ref().unwrap_or(state);
@@ -290,6 +302,7 @@ impl Copies {
                 damages: self.damages.clone(),
                 promised_copies: self.promised_copies,
                 is_unclean_allowed,
+                syncs: self.syncs,
                 is_compacted: self.is_compacted,
             };
             self.on_election(election, committed);

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use highwater_storage::{LeaderEpoch, TopicId, TopicPartition};
 
+use super::journal::{self, Copied};
 use super::sample::{Batch, Checkpoints, Contents};
 use crate::verdict::{Verdict, ensure, violated};
 
@@ -57,7 +58,19 @@ pub(super) fn read_range(dir: &Path, base_offset: i64, range: Range<u32>) -> Opt
 
 /// The valid batches of one segment, and whether that is all of it.
 pub(super) fn read_segment(dir: &Path, base_offset: i64) -> Option<(Contents, bool)> {
-    let bytes = fs::read(segment_path(dir, base_offset)).ok()?;
+    read_replayed(dir, base_offset, &[])
+}
+
+/// As [`read_segment`], with those of the `journaled` batches that the segment has lost.
+fn read_replayed(dir: &Path, base_offset: i64, journaled: &[Copied]) -> Option<(Contents, bool)> {
+    let mut bytes = fs::read(segment_path(dir, base_offset)).ok()?;
+    for copy in journaled {
+        let end = copy.position + copy.batch.bytes.len();
+        if copy.segment_base_offset == base_offset && copy.position <= bytes.len() {
+            bytes.resize(bytes.len().max(end), 0);
+            bytes[copy.position..end].copy_from_slice(&copy.batch.bytes);
+        }
+    }
     let (batches, is_whole) = Batch::parse_all(&bytes.into());
     let contents = Contents {
         start_offset: base_offset,
@@ -74,14 +87,22 @@ pub(super) fn read_tail(dir: &Path) -> Option<Contents> {
     Some(read_segment(dir, base_offsets(dir).pop()?)?.0)
 }
 
-/// The valid batches of a log in any state.
+/// The valid batches of a log in any state, with those that a start would take from the journal.
 pub(super) fn read_all(dir: &Path) -> Contents {
+    let mut journaled = journal::batches_of(dir, |path| fs::read(path).ok());
+    let id = topic_id(dir);
+    // Compaction may have rewritten what lies below the recovery point.
+    let recovery_point = recovery_point(dir).unwrap_or(0);
+    journaled.retain(|copy| {
+        id.is_none_or(|id| id.0.as_u128() == copy.topic_id)
+            && copy.batch.last_offset() >= recovery_point
+    });
     let base_offsets = base_offsets(dir);
     let start_offset = base_offsets.first().copied().unwrap_or(0);
     let (mut batches, mut end_offset) = (Vec::new(), start_offset);
     let segments = base_offsets
         .into_iter()
-        .filter_map(|base| read_segment(dir, base));
+        .filter_map(|base| read_replayed(dir, base, &journaled));
     for (segment, _) in segments {
         // In the middle of a compaction, segments may overlap.
         batches.extend_from_slice(segment.reaching(end_offset));
@@ -213,6 +234,12 @@ pub(super) fn checkpoints(dir: &Path, name: &TopicPartition) -> Checkpoints {
         high_watermark: entry("replication-offset-checkpoint"),
         cleaner_offset: entry("cleaner-offset-checkpoint"),
     }
+}
+
+/// The checkpointed recovery point of the partition that `dir` is named after.
+fn recovery_point(dir: &Path) -> Option<i64> {
+    let (topic, index) = dir.file_name()?.to_str()?.rsplit_once('-')?;
+    checkpoints(dir, &TopicPartition::new(topic, index.parse().ok()?)).recovery_point
 }
 
 /// The entries of `leader-epoch-checkpoint`.

@@ -10,6 +10,7 @@ mod absence;
 mod cluster;
 mod copies;
 mod files;
+mod journal;
 mod judges;
 mod observer;
 mod partition;
@@ -23,4 +24,5 @@ mod tests;
 
 pub(crate) use judges::health::of_partitions as check_partitions_are_whole;
 pub(crate) use judges::rules::Setting;
+pub(crate) use judges::syncs::on_sent_with_acks_all;
 pub(crate) use observer::Observer;

@@ -20,6 +20,7 @@ use super::judges::min_isr;
 use super::judges::removals::{Look, Removals};
 use super::judges::replica::{self, Kept, Step};
 use super::judges::rules::Rules;
+use super::judges::syncs::Syncs;
 use super::judges::tables::Tables;
 use super::sample::{Contents, ReplicaSample};
 use crate::exposure::Exposure;
@@ -283,10 +284,15 @@ impl PartitionHistory {
                 // The leader may know already that this replica has left the ISR.
                 let is_outdated = self.leaderships.is_outdated(state.partition_epoch);
                 let (synced, committed) = (sample.synced_offset, self.committed.end_offset);
+                let due = sample.syncs.due_offset(&sample.contents, committed);
+                // A replica that is elected right after its start does not know yet what its last run has synced.
+                let is_of_last_run = sample.view.is_leader()
+                    && sample.syncs != Syncs::Everything
+                    && due <= sample.status.recovered_end_offset;
                 ensure!(
-                    is_outdated || synced.is_none_or(|synced| synced >= committed),
+                    is_outdated || is_of_last_run || synced >= due,
                     "isr-has-synced",
-                    "{committed} is committed, and this member of the ISR has synced up to {synced:?}"
+                    "{committed} is committed, so {due} has to be on disk, and this member of the ISR has synced up to {synced}"
                 );
             }
             if let Some(min_isr) = min_isr.filter(|_| state.isr.len() == state.replicas.len()) {

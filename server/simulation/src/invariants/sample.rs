@@ -14,6 +14,8 @@ use highwater_storage::record_batch::{
 };
 use highwater_storage::{AbortedTxn, BrokerEpoch, LeaderEpoch, TopicId};
 
+use super::judges::syncs::Syncs;
+
 /// A partition of one incarnation of a topic.
 pub(super) type PartitionId = (TopicId, i32);
 
@@ -233,8 +235,9 @@ pub(crate) struct ReplicaSample {
     pub(super) view: Arc<PartitionView>,
     pub(super) status: LogStatus,
     pub(super) contents: Contents,
-    /// With `flush.messages=1`, the offset below which the log takes its batches to be on disk.
-    pub(super) synced_offset: Option<i64>,
+    /// The offset below which the log takes its batches to be on disk.
+    pub(super) synced_offset: i64,
+    pub(super) syncs: Syncs,
     /// Whether the log was opened or created since the last sample.
     pub(super) is_first: bool,
     /// Whether the log had a hole when this run opened it.

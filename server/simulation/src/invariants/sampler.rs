@@ -10,6 +10,7 @@ use highwater_storage::{Log, LogConfig, ReadError, StorageError};
 use simulation_machine::disk::Disk;
 use simulation_machine::without_preemption;
 
+use super::judges::syncs::Syncs;
 use super::sample::{Answers, Batch, Contents, ReplicaSample};
 use super::{files, synced};
 use crate::load::TUNED_TOPIC;
@@ -21,7 +22,7 @@ const LOOKUPS: usize = 16;
 pub(super) const CLOCK_JUMP_MS: i64 = 120_000;
 
 /// What is cheap to read and tells whether a sample is due.
-type Fingerprint = ([i64; 4], u64, Option<i64>, Arc<PartitionView>);
+type Fingerprint = ([i64; 5], u64, Option<i64>, Arc<PartitionView>);
 
 pub(super) struct Sampler {
     partition: Weak<Partition>,
@@ -91,6 +92,7 @@ impl Sampler {
             log.high_watermark(),
             log.log_end_offset(),
             log.recovery_point(),
+            log.synced_offset(),
         ];
         // Only leaders are judged by their metadata.
         let metadata = metadata_offset.filter(|_| view.is_leader());
@@ -122,7 +124,8 @@ impl Sampler {
             view,
             status,
             contents,
-            synced_offset: (log.config().flush_messages == 1).then(|| log.synced_offset()),
+            synced_offset: log.synced_offset(),
+            syncs: Syncs::of(&partition.topic_partition().topic, &log.config()),
             is_first: self.last.is_none(),
             had_hole: self.had_hole,
             is_rewritten: known.is_none(),

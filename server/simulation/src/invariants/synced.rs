@@ -1,12 +1,14 @@
 //! What a log takes to be on disk is there. The simulated disk knows what a power cut would leave, so a missing fsync
 //! shows at once, and not only if the power fails before the next one.
 
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use simulation_machine::disk::Disk;
 
-use super::files;
 use super::sample::ReplicaSample;
+use super::{files, journal};
 use crate::verdict::{Verdict, ensure};
 
 const FLUSHED: &str = "what is flushed is on disk";
@@ -21,20 +23,30 @@ pub(super) fn check(
     before: Option<&ReplicaSample>,
     now: &ReplicaSample,
 ) -> Verdict {
-    let synced_end = |it: &ReplicaSample| it.synced_offset.unwrap_or(it.status.recovery_point);
-    let (start, end) = (now.status.log_start_offset, synced_end(now));
+    let (start, end) = (now.status.log_start_offset, now.synced_offset);
     let is_unchanged = before.is_some_and(|before| {
-        (synced_end(before), before.status.recovery_point) == (end, now.status.recovery_point)
+        (before.synced_offset, before.status.recovery_point) == (end, now.status.recovery_point)
     });
     // A start that completes a swap or a restore need not sync the new names, since the next one would do it again.
     if now.is_first || is_unchanged || end <= start {
         return Ok(());
     }
     let from = start.max(before.map_or(0, |before| before.status.recovery_point));
+    let relative = |path: &Path| {
+        let relative = path.strip_prefix(disk.root());
+        relative.expect("a path of this disk").to_owned()
+    };
+    let journaled = LazyCell::new(|| {
+        let copies = journal::batches_of(dir, |path| disk.synced_bytes(&relative(path)));
+        BTreeMap::from_iter(
+            copies
+                .into_iter()
+                .map(|it| ((it.segment_base_offset, it.position), it.batch)),
+        )
+    });
     let require = |path: &Path, position, bytes: &[u8]| {
-        let relative = path.strip_prefix(disk.root()).expect("a path of this disk");
         ensure!(
-            disk.has_synced(relative, position, bytes),
+            disk.has_synced(&relative(path), position, bytes),
             FLUSHED,
             "the log is synced up to {end}, but a power cut may take {} bytes at {position} of {}",
             bytes.len(),
@@ -49,7 +61,14 @@ pub(super) fn check(
         let batches = now.contents.reaching(base_offset).iter();
         let (path, mut position) = (files::segment_path(dir, base_offset), 0);
         for batch in batches.take_while(|batch| batch.last_offset() < end.min(next)) {
-            if batch.last_offset() >= from {
+            // A replay creates no segment, and begins at the recovery point.
+            let is_journaled = || {
+                let copy = journaled.get(&(base_offset, position));
+                copy.is_some_and(|copy| copy.bytes == batch.bytes)
+                    && disk.has_synced(&relative(&path), 0, &[])
+            };
+            let may_be_journaled = batch.last_offset() >= now.status.recovery_point;
+            if batch.last_offset() >= from && !(may_be_journaled && is_journaled()) {
                 require(&path, position, &batch.bytes)?;
             }
             position += batch.bytes.len();

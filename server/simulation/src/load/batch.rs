@@ -21,6 +21,10 @@ pub(super) struct Batch {
 }
 
 pub(super) fn request(batches: &[(&Partition, Batch)], acks: i16, rng: &mut Rng) -> ProduceRequest {
+    if acks == -1 {
+        (batches.iter())
+            .for_each(|(_, batch)| crate::invariants::on_sent_with_acks_all(&batch.bytes));
+    }
     let topics = batches
         .chunk_by(|(a, _), (b, _)| a.topic_id == b.topic_id)
         .map(|batches| {

@@ -46,7 +46,8 @@ pub(super) struct Topic {
     pub(super) cleanup: Cleanup,
     /// Until then all records get timestamps that have expired already.
     pub(super) backdated_until_ms: u64,
-    is_flushed: bool,
+    /// A setting that syncs more or less than the default.
+    flushing: Option<(&'static str, &'static str)>,
     allows_unclean_election: bool,
     tuning: Vec<(&'static str, &'static str)>,
 }
@@ -134,7 +135,11 @@ impl Topic {
             min_insync_replicas,
             cleanup,
             backdated_until_ms: simulation_machine::now_ms() + rng.u64(3000..25_000),
-            is_flushed: rng.u32(..3) == 0,
+            flushing: match rng.u32(..8) {
+                0 => Some(("flush.messages", "1")),
+                1 => Some(("highwater.flush.acks.all", "false")),
+                _ => None,
+            },
             // Nothing else truncates what has been compacted.
             allows_unclean_election: rng.u32(..if cleanup.is_compacted() { 4 } else { 12 }) == 0,
             tuning,
@@ -208,7 +213,7 @@ impl Topic {
                 .delete_retention_ms
                 .map(|ms| ("delete.retention.ms", ms.to_string())),
         );
-        settings.extend(self.is_flushed.then(|| ("flush.messages", "1".to_owned())));
+        settings.extend(self.flushing.map(|(key, value)| (key, value.to_owned())));
         settings.extend(
             self.tuning
                 .iter()

@@ -12,6 +12,7 @@ mod failed_flush;
 mod floor;
 mod full_index;
 mod holes;
+mod journal;
 mod kept;
 mod large_offsets;
 mod many_segments;

@@ -19,7 +19,14 @@ fn append_all(log: &Log, batches: &[Bytes], at_most: usize) -> (Vec<String>, usi
         let rest = &rest[..at_most.min(rest.len())];
         let (epoch, origin) = (LeaderEpoch(0), AppendOrigin::Client);
         calls += 1;
-        match log.append_validated(rest, epoch, origin, TxnCheck::None, NOW_MS) {
+        match log.append_validated(
+            rest,
+            epoch,
+            origin,
+            TxnCheck::None,
+            crate::Durability::Cached,
+            NOW_MS,
+        ) {
             Ok(infos) => outcomes.extend(infos.iter().map(|info| format!("{info:?}"))),
             Err(error) => outcomes.push(error.to_string()),
         }
@@ -85,7 +92,7 @@ fn flushing_log() -> (Fixture, Log) {
 }
 
 #[test]
-fn an_owed_flush_syncs_only_the_batches_unless_the_segment_is_new() {
+fn an_owed_flush_syncs_only_the_batches_and_the_name_of_a_new_segment() {
     let (fixture, log) = flushing_log();
     append_all(&log, &[batch(1, 9), batch(10, 9)], 2);
     assert!(log.is_flush_owed());
@@ -94,8 +101,6 @@ fn an_owed_flush_syncs_only_the_batches_unless_the_segment_is_new() {
     assert!(!synced.contains(&files(&fixture.dir(), ".index")[0]));
     assert_eq!((log.synced_offset(), log.recovery_point()), (19, 1));
     assert!(!log.is_flush_owed());
-    log.sweep(NOW_MS).unwrap();
-    assert_eq!(log.recovery_point(), 19);
 
     append_all(&log, &[batch(19, 1), batch(20, 40)], 2);
     let synced = Syncs::during(|| log.flush_owed().unwrap());

@@ -45,7 +45,14 @@ fn append_checked(
         NOW_MS,
         crate::record_batch::Effort::Unlimited,
     )?;
-    let appended = log.append_validated(batch.as_slice(), LeaderEpoch(0), origin, check, NOW_MS)?;
+    let appended = log.append_validated(
+        batch.as_slice(),
+        LeaderEpoch(0),
+        origin,
+        check,
+        crate::Durability::Cached,
+        NOW_MS,
+    )?;
     Ok(appended[0].base_offset)
 }
 

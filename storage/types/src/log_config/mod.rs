@@ -33,6 +33,11 @@ impl LogConfig {
         Ok(config)
     }
 
+    /// Whether `flush.messages` is set, so that a write may wait for the disk whatever its `acks`.
+    pub fn has_flush_messages(&self) -> bool {
+        self.flush_messages != i64::MAX
+    }
+
     /// As [`LogConfig::from_overrides`], without checking keys against each other.
     fn parse_each<'a>(
         defaults: &BTreeMap<&'static str, String>,

@@ -24,6 +24,7 @@ fn safest(key: &str) -> Option<&'static str> {
         // Capped by the number of replicas, so it asks for all of them.
         "min.insync.replicas" => "2147483647",
         "unclean.leader.election.enable" => "false",
+        "highwater.flush.acks.all" => "true",
         "flush.messages" => "1",
         "flush.ms" => "0",
         _ => return None,

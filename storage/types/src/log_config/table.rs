@@ -166,6 +166,8 @@ topic_keys! {
         => "Whether turning tiered storage off deletes the topic's remote segments.";
     "errors.deadletterqueue.group.enable" as errors_deadletterqueue_group_enable: bool = "false", Any, []
         => "Whether share groups may use the topic as their dead letter queue.";
+    "highwater.flush.acks.all" as highwater_flush_acks_all: bool = "true", Any, [synonym("log.flush.acks.all")]
+        => "Whether a write with acks=all is on the disk of each in-sync replica before it is acknowledged or read. With false, as in Apache Kafka, a power cut can lose it.";
     "highwater.observer.replicas" as highwater_observer_replicas: Arc<[BrokerId]> = "", BrokerIds, []
         => "Brokers whose replicas follow and serve reads, but are never in the ISR and never elected.";
 }

@@ -155,3 +155,32 @@ fn intact_parts_are_read_as_written() {
     assert_eq!(decode_reports(&ends, &bytes).unwrap(), reports);
     assert!(decode_reports(&ends, &bytes[..bytes.len() - 1]).is_err());
 }
+
+#[test]
+fn only_a_whole_log_of_the_last_leader_lets_the_wait_for_an_absent_replica_end() {
+    for (intact, is_whole) in [
+        (whole(0, 10).1, true),
+        (holed(20, 50, 1).1, false),
+        (Intact::Unknown, false),
+    ] {
+        let mut scene = Scene::crashed("1", &[1, 3]);
+        scene.report(1, up_to(10));
+        let (id, report) = (BrokerId(3), scene.report_of(up_to(10)));
+        let epoch = scene.image.broker(id).unwrap().epoch;
+        let reports = vec![LogEndReport { intact, ..report }];
+        scene.recovery.on_reports(&scene.image, id, epoch, reports);
+        assert_eq!(scene.leader_at(SESSION_MS), -1);
+        let pass = scene.pass(SESSION_MS + 100 * TIMEOUT_MS);
+        assert_eq!(scene.leader() != -1, is_whole);
+        assert_eq!(pass.overdue.contains_key(&BrokerId(2)), !is_whole);
+        if !is_whole {
+            scene.restart(&[2]);
+            scene.report_all([
+                whole(0, 10),
+                whole(0, 60),
+                without_intact_part(whole(0, 10)),
+            ]);
+            assert_eq!(scene.leader_at(SESSION_MS + 101 * TIMEOUT_MS), 2);
+        }
+    }
+}

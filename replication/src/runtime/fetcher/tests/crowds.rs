@@ -192,6 +192,7 @@ fn records(records: Bytes) -> FetchedRecords {
         diverging_epoch: None,
         records,
         removals: None,
+        flush_offset: None,
     }
 }
 
@@ -244,12 +245,10 @@ async fn a_fetcher_pauses_while_its_slow_steps_keep_more_than_one_full_response(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_flush_hurries_the_parked_fetch_only_for_a_partition_that_waits_to_join() {
+async fn a_partition_that_is_woken_without_news_does_not_hurry_the_parked_fetch() {
     let (crowd, all) = (Crowd::new(), FollowedPartitions::default());
     all.add(Arc::clone(&crowd.partitions[0]), LeaderEpoch(1), 0);
     let followed = all.take_new_ones().remove(0);
-    all.on_woken(&followed);
-    assert_eq!(all.next_joining_ms(), Some(0));
     let state = followed.partition.start_following(LeaderEpoch(1));
     all.start(&followed, state.expect("it follows"));
     all.take_changes(Limits::default(), 0);

@@ -141,6 +141,7 @@ async fn a_high_watermark_beside_a_divergence_is_not_taken() {
         }),
         records: Bytes::new(),
         removals: None,
+        flush_offset: None,
     }));
     pair.answer_next(Err(LeaderError::Other(56)));
     pair.follow(2);
@@ -184,6 +185,7 @@ async fn batches_behind_a_gap_wait_until_the_leader_has_told_where_their_epochs_
             diverging_epoch: None,
             records: batch(12, 3, 3),
             removals: None,
+            flush_offset: None,
         }));
     };
     // The leader does not know yet that it leads, so it tells no epoch's end.

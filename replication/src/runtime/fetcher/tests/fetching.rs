@@ -166,6 +166,7 @@ async fn damaged_records_are_fetched_again() {
         diverging_epoch: None,
         records: damaged.into(),
         removals: None,
+        flush_offset: None,
     }));
     pair.follow(1);
     pair.catch_up().await;
@@ -186,6 +187,7 @@ async fn records_that_do_not_fit_fail_the_partition_until_the_next_epoch() {
         diverging_epoch: None,
         records: batch(1, 1, 2),
         removals: None,
+        flush_offset: None,
     }));
     pair.until(|| pair.fetchers.summary().failed_partitions == 1)
         .await;
@@ -261,4 +263,27 @@ async fn a_follower_acknowledges_nothing_before_its_flush_however_long_that_take
     assert_eq!((pair.requests(), pair.leading.high_watermark()), (1, 0));
     drop(held);
     test_clock::until("all is committed", || pair.leading.high_watermark() == 3).await;
+}
+
+#[tokio::test]
+async fn a_follower_keeps_fetching_while_it_syncs_and_counts_only_with_what_is_synced() {
+    test_clock::step_by(Duration::from_millis(5));
+    let pair = Pair::new();
+    pair.elect(1, &[B1, B2]);
+    let shipped = highwater_storage::LogConfig::default;
+    pair.leading.partition.log().set_config(shipped());
+    pair.leading.append(3, Acks::All).expect("appended");
+    let leaders_log = pair.leading.partition.log();
+    test_clock::until("the leader has synced", || !leaders_log.is_flush_owed()).await;
+    let (disk, _entered) = pair.following.on_gated_disk(shipped());
+    let held = disk.gate.lock().await;
+    pair.follow(1);
+    test_clock::until("a sync begins", || disk.syncs.load(Ordering::SeqCst) > 0).await;
+    pair.leading.append(2, Acks::Leader).expect("appended");
+    let position = || pair.leader.position(&key_of(&pair.leading.partition));
+    let has_all = || position().is_some_and(|it| it.fetch_offset == 5);
+    test_clock::until("it has fetched on", has_all).await;
+    assert_eq!(pair.leading.high_watermark(), 0);
+    drop(held);
+    test_clock::until("all is committed", || pair.leading.high_watermark() == 5).await;
 }

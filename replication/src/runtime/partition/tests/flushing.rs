@@ -1,9 +1,11 @@
-//! A leader with `flush.messages=1`.
+//! A leader that syncs: for `flush.messages=1`, and by default for `acks=all`.
 
 use std::pin::pin;
 use std::sync::atomic::Ordering::SeqCst;
 use std::task::{Context, Waker};
 
+use highwater_storage::LogConfig;
+use highwater_storage::record_batch::RecordBatchBuilder;
 use test_clock::{finish, until};
 
 use super::*;
@@ -155,16 +157,14 @@ async fn a_flush_that_leaves_the_log_online_fails_those_who_wait_and_is_tried_ag
     let fixture = Fixture::leading(1, &[B1]);
     let (disk, _entered) = fixture.flush_on_gated_disk();
     outcome(&produce(&fixture, Acks::All)).await.unwrap();
-    let obstacle = (fixture.partition.log().dir()).join("leader-epoch-checkpoint.tmp");
     let log = fixture.partition.log();
-    fixture.become_as(leadership(Some(B1), 2, 2, &[B1]));
-    log.set_config(highwater_storage::LogConfig {
+    log.set_config(LogConfig {
         segment_bytes: 100,
-        ..highwater_storage::LogConfig::clone(&log.config())
+        ..LogConfig::clone(&log.config())
     });
     let held = disk.gate.lock().await;
     let wait = produce(&fixture, Acks::All);
-    std::fs::create_dir(&obstacle).unwrap();
+    disk.refuses_dirs.store(true, SeqCst);
     drop(held);
     let failed = outcome(&wait).await;
     assert!(
@@ -172,7 +172,7 @@ async fn a_flush_that_leaves_the_log_online_fails_those_who_wait_and_is_tried_ag
         "{failed:?}"
     );
     assert_eq!(fixture.high_watermark(), 1);
-    std::fs::remove_dir(obstacle).unwrap();
+    disk.refuses_dirs.store(false, SeqCst);
     until("all is committed", || fixture.high_watermark() == 2).await;
 }
 
@@ -187,7 +187,10 @@ async fn an_only_replica_acknowledges_nothing_that_it_does_not_show() {
     let held = disk.gate.lock().await;
     let due = produce(&fixture, Acks::Leader);
     let log = fixture.partition.log();
-    log.set_config(highwater_storage::LogConfig::default());
+    log.set_config(LogConfig {
+        flush_messages: 100,
+        ..LogConfig::default()
+    });
     let behind_it = produce(&fixture, Acks::Leader);
     assert!(is_waiting(&due) && is_waiting(&behind_it));
     drop(held);
@@ -200,9 +203,9 @@ async fn a_flush_whose_segment_is_deleted_meanwhile_is_made_again() {
     let fixture = leading(&[B1]);
     let (disk, _entered) = fixture.flush_on_gated_disk();
     let log = fixture.partition.log();
-    log.set_config(highwater_storage::LogConfig {
+    log.set_config(LogConfig {
         segment_bytes: 100,
-        ..highwater_storage::LogConfig::clone(&log.config())
+        ..LogConfig::clone(&log.config())
     });
     let held = disk.gate.lock().await;
     let wait = produce(&fixture, Acks::All);
@@ -229,4 +232,66 @@ async fn acks_1_does_not_wait_for_a_replica_that_is_added_during_its_flush() {
     drop(held);
     outcome(&wait).await.unwrap();
     assert_eq!(fixture.high_watermark(), 0);
+}
+
+/// A partition's only replica, with the shipped settings.
+fn alone() -> (Fixture, Arc<GatedDisk>, highwater_host::Entered) {
+    let fixture = leading(&[B1]);
+    fixture.become_as(Leadership {
+        replicas: vec![B1],
+        ..leadership(Some(B1), 1, 2, &[B1])
+    });
+    let (disk, entered) = fixture.on_gated_disk(LogConfig::default());
+    (fixture, disk, entered)
+}
+
+#[tokio::test]
+async fn by_default_only_acks_all_waits_for_the_disk() {
+    let (fixture, disk, _entered) = alone();
+    let held = disk.gate.lock().await;
+    let is_answered = |acks| fixture.append(1, acks).unwrap().commit.is_none();
+    assert!(is_answered(Acks::Leader) && is_answered(Acks::None));
+    assert_eq!((fixture.high_watermark(), disk.syncs.load(SeqCst)), (3, 0));
+    let all = produce(&fixture, Acks::All);
+    assert!(is_answered(Acks::Leader) && is_waiting(&all));
+    assert_eq!(fixture.high_watermark(), 3, "nothing behind it is read");
+    drop(held);
+    outcome(&all).await.unwrap();
+    assert!(fixture.partition.log().synced_offset() >= 4);
+    until("all can be read", || fixture.high_watermark() == 5).await;
+}
+
+#[tokio::test]
+async fn a_retry_with_acks_all_waits_for_the_disk_whatever_the_original_had() {
+    for acks in [Acks::All, Acks::Leader] {
+        let (fixture, disk, _entered) = alone();
+        let held = disk.gate.lock().await;
+        let mut batch = RecordBatchBuilder::new().producer(7, 0, 0);
+        batch.append(NOW_MS, None, None);
+        let batch = batch.build().unwrap();
+        let send =
+            |acks| (fixture.partition).append_as_leader(&batch, AppendOptions::new(acks), NOW_MS);
+        send(acks).unwrap();
+        let retry = send(Acks::All).unwrap();
+        assert!(retry.info.duplicate);
+        let wait = retry.commit.expect("it waits");
+        assert!(is_waiting(&wait));
+        drop(held);
+        outcome(&wait).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_new_leader_commits_no_unsynced_batch_and_has_its_followers_sync() {
+    let fixture = Fixture::leading(1, &[B1, B2]);
+    let (disk, _entered) = fixture.on_gated_disk(LogConfig::default());
+    fixture.append(3, Acks::Leader).unwrap();
+    assert_eq!(fixture.fetch(B2, 0).flush_offset, None);
+    let held = disk.gate.lock().await;
+    fixture.become_as(leadership(Some(B1), 5, 5, &[B1, B2]));
+    assert_eq!(fixture.fetch(B2, 0).flush_offset, Some(3));
+    fixture.fetch(B2, 3);
+    assert_eq!(fixture.high_watermark(), 0);
+    drop(held);
+    until("all is committed", || fixture.high_watermark() == 3).await;
 }

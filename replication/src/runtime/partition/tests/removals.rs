@@ -117,6 +117,7 @@ impl Trio {
             diverging_epoch: None,
             records: read.unwrap().records,
             removals: Some(told.unwrap()),
+            flush_offset: None,
         };
         let preparation = follower.on_leader_removals(sent, &answer, |_, _| self.is_short_of_space);
         assert!(preparation.is_none_or(|it| follower.prepare(sent, it).unwrap()));

@@ -141,6 +141,7 @@ impl Link {
                     fetch_offset,
                     log_start_offset: wanted.log_start_offset,
                     can_append: true,
+                    synced_offset: wanted.synced_offset,
                 },
                 is_first_look,
                 answered_ms: None,
@@ -162,6 +163,7 @@ impl Link {
                 .map(|(epoch, end_offset)| EpochEnd { epoch, end_offset }),
             records: read.records.map_or_else(Bytes::new, |read| read.records),
             removals: read.removals,
+            flush_offset: read.flush_offset,
         })
     }
 

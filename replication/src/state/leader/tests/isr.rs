@@ -269,6 +269,7 @@ fn a_fetch_that_was_checked_in_another_epoch_changes_nothing() {
         fetch_offset: 5,
         log_start_offset: 0,
         can_append: true,
+        synced_offset: None,
     };
     let log = leading.log;
     let refused = with_moment!(leading, |moment| {
@@ -384,6 +385,7 @@ impl Leading {
             fetch_offset,
             log_start_offset: 0,
             can_append,
+            synced_offset: None,
         };
         let read = FetchRead {
             is_short_of_room: true,
@@ -394,4 +396,35 @@ impl Leading {
         });
         effects.expect("noted").proposal
     }
+}
+
+#[test]
+fn a_follower_joins_and_commits_only_with_what_it_has_synced() {
+    let mut leading = Leading::new(&[B1, B2], 2, offsets(5, 5));
+    leading.append(4);
+    leading.synced_offset = Some(4);
+    assert_eq!(leading.fetch_as(B3, 9, 30), None);
+    leading.synced_offset = Some(7);
+    assert!(leading.fetch_as(B3, 9, 30).is_some());
+    leading.synced_offset = None;
+    leading.fetch_as(B2, 9, 20);
+    assert_eq!(leading.log.high_watermark, 7);
+    leading.fetch_as(B3, 9, 30);
+    assert_eq!(leading.log.high_watermark, 9);
+}
+
+#[test]
+fn a_follower_that_fetches_stays_in_the_isr_while_its_slow_syncs_end() {
+    let mut leading = Leading::new(&[B1, B2], 1, offsets(0, 0));
+    let mut is_removed_after = |synced_offset| {
+        leading.append(10);
+        leading.now_ms += LAG_MAX_MS * 2 / 3;
+        leading.synced_offset = Some(synced_offset);
+        leading.fetch_as(B2, leading.log.log_end_offset, 20);
+        let log = leading.log;
+        let effects = with_moment!(leading, |moment| leading.state.on_lag_check(log, &moment));
+        effects.proposal.is_some()
+    };
+    let removals = [0, 0, 10, 10, 20, 20, 20].map(&mut is_removed_after);
+    assert_eq!(removals, [false, false, false, false, false, false, true]);
 }

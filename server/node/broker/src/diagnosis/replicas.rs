@@ -110,11 +110,12 @@ pub(super) fn report(broker: &Broker, selection: Option<&Selection>) -> Replicas
     }
     let now_ms = broker.replicas.context().now_ms();
     let away_ms = |id| (id, broker.replica_watch.lock().away_ms(id, now_ms));
-    let disks = broker.replicas.logs().spaces();
-    let disks = disks.map(|(path, total_bytes, usable_bytes)| Disk {
+    let logs = broker.replicas.logs();
+    let disks = logs.spaces().map(|(path, total_bytes, usable_bytes)| Disk {
         directory: path.display().to_string(),
         total_bytes,
         usable_bytes,
+        slow_sync_ms: (logs.slow_sync_time(path)).map(|time| time.as_millis() as u64),
     });
     Replicas {
         metadata_offset: image.offset(),

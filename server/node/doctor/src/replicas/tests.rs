@@ -247,6 +247,7 @@ fn only_what_has_happened_to_a_node_is_a_problem() {
             directory: "/data".into(),
             total_bytes: 1000,
             usable_bytes,
+            slow_sync_ms: None,
         });
         let examination = examine(&reports, &Scope::default());
         let text = String::from_iter(examination.remarks.iter().map(Finding::sentence));
@@ -259,4 +260,21 @@ fn only_what_has_happened_to_a_node_is_a_problem() {
     assert_eq!(examined(31, 100), (0, false, false));
     assert_eq!(examined(3, 99), (0, true, true));
     assert_eq!(examined(-1, 100), (1, false, false));
+}
+
+#[test]
+fn a_disk_that_syncs_slowly_gets_a_remark_with_the_setting() {
+    let mut reports = World::new().reports();
+    reports[1].replicas.as_mut().unwrap().disks.push(Disk {
+        directory: "/data".into(),
+        slow_sync_ms: Some(20),
+        ..Disk::default()
+    });
+    let examination = examine(&reports, &Scope::default());
+    let text = String::from_iter(examination.remarks.iter().map(Finding::sentence));
+    assert_eq!(examination.findings.len(), 0);
+    assert!(
+        text.contains("/data on broker 2 (20 ms)") && text.contains("log.flush.acks.all=false"),
+        "{text}"
+    );
 }

@@ -9,7 +9,7 @@ use highwater_replication::runtime::leader_endpoint::{
 use highwater_replication::state::follower::LeaderError;
 use highwater_replication::state::removals::LeaderRemovals;
 use highwater_replication::state::truncation::EpochEnd;
-use highwater_storage::tags::REMOVALS_TAG;
+use highwater_storage::tags::{FLUSH_TAG, REMOVALS_TAG};
 use highwater_storage::{LeaderEpoch, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::PartitionData;
@@ -108,6 +108,9 @@ fn fetched(
         }),
         records: partition.records.unwrap_or_default(),
         removals,
+        // If the offset cannot be read, everything is synced.
+        flush_offset: (partition.unknown_tagged_fields.get(&FLUSH_TAG))
+            .map(|value| value[..].try_into().map_or(i64::MAX, i64::from_be_bytes)),
     })
 }
 

@@ -107,6 +107,7 @@ fn fetch_request() -> FetchRequest {
         log_start_offset: 2,
         high_watermark: 5,
         max_bytes: 1 << 20,
+        synced_offset: None,
     };
     FetchRequest {
         replica: BrokerId(101),
@@ -203,6 +204,7 @@ async fn a_fetch_says_who_asks_and_reports_each_answer() {
         diverging_epoch: None,
         records: Bytes::from_static(b"batches"),
         removals: None,
+        flush_offset: None,
     };
     assert_eq!(answers[0], (1, 0, Ok(fetched)));
     let diverging = answers[1].2.clone().unwrap().diverging_epoch;

@@ -54,6 +54,8 @@ pub struct FetchTarget {
     pub last_fetched_epoch: i32,
     /// The follower's log start offset, -1 from a consumer.
     pub log_start_offset: i64,
+    /// How far the follower's log is on disk, while it owes a flush.
+    pub synced_offset: Option<i64>,
 }
 
 impl FetchTarget {
@@ -318,6 +320,7 @@ pub(super) mod tests {
             current_leader_epoch: -1,
             last_fetched_epoch: -1,
             log_start_offset: -1,
+            synced_offset: None,
         }
     }
 
@@ -417,6 +420,7 @@ pub(super) mod tests {
             current_leader_epoch: -1,
             last_fetched_epoch: -1,
             log_start_offset: -1,
+            synced_offset: None,
         };
         let mut session = FetchSession::new(true, (0..1000).map(target).collect());
         let forgotten = Vec::from_iter((1..1000).map(|partition| target(partition).key));

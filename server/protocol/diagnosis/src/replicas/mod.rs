@@ -120,6 +120,8 @@ pub struct Disk {
     pub directory: String,
     pub total_bytes: u64,
     pub usable_bytes: u64,
+    /// How long a sync takes at least, if the latest ones were all slow.
+    pub slow_sync_ms: Option<u64>,
 }
 
 impl PartitionState {

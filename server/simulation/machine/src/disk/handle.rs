@@ -197,6 +197,11 @@ impl Disk {
         synced.is_some_and(|data| data.head.get(position..position + bytes.len()) == Some(bytes))
     }
 
+    /// What a power cut would leave of a file at least, without the zeros at its end.
+    pub fn synced_bytes(&self, path: &Path) -> Option<Vec<u8>> {
+        Some(self.state().model.synced(path)?.head.clone())
+    }
+
     /// Takes a copy, also of what is detached.
     pub fn backup(&self) -> Backup {
         Backup(self.state().model.list(Path::new("")))

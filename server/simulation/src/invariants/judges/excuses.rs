@@ -6,12 +6,16 @@
 //! | the topic or an operator allowed an unclean election | only on replicas that are not live |
 //! | the wait of unclean recovery ended | only on brokers that are really absent |
 //!
+//! For a batch that [had to be synced](super::syncs), the loss of a page cache destroys no copy, and the wait is an excuse
+//! only if a fault has destroyed one.
+//!
 //! With the first two, a copy may also be left on a replica that the documented order ranks below the winner, whose
 //! log has a later epoch or reaches further behind a hole. A copy that the product has deleted counts neither as destroyed nor as left.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use super::syncs::Syncs;
 use crate::invariants::sample::{Batch, Contents};
 
 /// What a new leader lacks.
@@ -36,6 +40,8 @@ pub(crate) struct Damage {
     pub(crate) before: Contents,
     /// Up to the first batch that is gone: a log is of no use beyond a hole.
     pub(crate) left: Contents,
+    /// The fault took only what was not synced.
+    pub(crate) is_unsynced: bool,
 }
 
 /// A replica at an election.
@@ -62,6 +68,7 @@ pub(crate) struct Election {
     /// On so many replicas a committed batch was at least.
     pub(crate) promised_copies: usize,
     pub(crate) is_unclean_allowed: bool,
+    pub(crate) syncs: Syncs,
     pub(crate) is_compacted: bool,
 }
 
@@ -93,7 +100,9 @@ impl Election {
             .filter(|replica| has(&replica.log))
             .filter(|replica| replica.node != self.winner || replica.is_absent)
             .collect();
+        let was_synced = matches!(missing, Missing::Batch(batch) if self.syncs.covers(batch));
         let destroyed: BTreeSet<_> = (self.damages.iter())
+            .filter(|damage| !(was_synced && damage.is_unsynced))
             .filter(|damage| has(&damage.before) && !has(&damage.left))
             .map(|damage| damage.node)
             .filter(|node| holders.iter().all(|holder| holder.node != *node))
@@ -102,7 +111,8 @@ impl Election {
         if holders.is_empty() {
             return is_destroyed.then_some(Excuse::Destroyed);
         }
-        let is_waited_for = |holder: &Candidate| holder.is_waited_out && holder.is_absent;
+        let may_wait_end = !was_synced || !destroyed.is_empty();
+        let is_waited_for = |it: &Candidate| may_wait_end && it.is_waited_out && it.is_absent;
         if self.is_unclean_allowed {
             let is_passed_over = |holder: &&Candidate| {
                 holder.is_absent

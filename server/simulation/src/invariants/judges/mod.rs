@@ -12,4 +12,5 @@ pub(super) mod removals;
 pub(super) mod replica;
 pub(super) mod rules;
 pub(super) mod stopped;
+pub(super) mod syncs;
 pub(super) mod tables;

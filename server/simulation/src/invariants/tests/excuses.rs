@@ -1,5 +1,6 @@
 use super::samples::{batch, follower, with_batches};
 use crate::invariants::judges::excuses::{Candidate, Damage, Election, Excuse, Missing};
+use crate::invariants::judges::syncs::Syncs;
 
 /// Node 1 wins with one batch. Nodes 2 and 3 had a second one, which `min.insync.replicas=2` protects.
 fn election(destroyed_on: &[i32], left_on: &[i32]) -> Election {
@@ -13,6 +14,7 @@ fn election(destroyed_on: &[i32], left_on: &[i32]) -> Election {
         node,
         before: log(true),
         left: log(false),
+        is_unsynced: false,
     };
     Election {
         leader_epoch: 5,
@@ -36,6 +38,24 @@ fn damage_excuses_only_what_has_no_copy_left() {
     assert_eq!(excuse(&election(&[1, 2], &[3])), None);
     let first = batch(0, 0, Some("value"));
     assert_eq!(election(&[2, 3], &[]).excuse(Missing::Batch(&first)), None);
+}
+
+#[test]
+fn a_lost_page_cache_is_no_excuse_for_a_batch_that_had_to_be_synced() {
+    for (left_on, otherwise) in [(&[][..], Excuse::Destroyed), (&[3], Excuse::WaitEnded)] {
+        let mut election = election(&[1, 2], left_on);
+        let absent = &mut election.candidates[2];
+        (absent.is_absent, absent.is_waited_out) = (true, true);
+        election.syncs = Syncs::AllRecords;
+        assert_eq!(excuse(&election), Some(otherwise));
+        (election.damages.iter_mut()).for_each(|damage| damage.is_unsynced = true);
+        assert_eq!(
+            election.excuse(Missing::Batch(&batch(1, 0, Some("value")))),
+            None
+        );
+        election.syncs = Syncs::Nothing;
+        assert_eq!(excuse(&election), Some(otherwise));
+    }
 }
 
 #[test]

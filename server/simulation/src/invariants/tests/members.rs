@@ -4,6 +4,7 @@ use std::fs;
 use super::samples::{batch, broken, image, leader};
 use crate::exposure::Exposure;
 use crate::invariants::judges::metadata::MetadataHistory;
+use crate::invariants::judges::syncs::Syncs;
 use crate::invariants::partition::{Disk, PartitionHistory};
 
 /// Node 1 commits two batches while node 2, which is in the ISR and was never sampled, has `stored` in its files.
@@ -38,20 +39,25 @@ fn commit(stored: i64, has_unreported_loss: bool) -> Option<&'static str> {
 }
 
 #[test]
-fn with_flush_messages_a_member_of_the_isr_has_synced_what_is_committed() {
-    let commit = |synced_offset| {
+fn a_member_of_the_isr_has_synced_what_is_committed_if_its_topic_asks_for_that() {
+    let commit = |(syncs, synced_offset)| {
         simulation_machine::run(0, move || {
             let image = image(5, 1, &[1]);
             let topic = image.topic("topic").unwrap();
             let mut history =
                 PartitionHistory::new(topic, 0, &topic.partitions[0], Exposure::default());
             let mut sample = leader(0, &[0, 0], 2);
-            sample.synced_offset = synced_offset;
+            (sample.syncs, sample.synced_offset) = (syncs, synced_offset);
             broken(history.on_sample(1, sample, &MetadataHistory::default(), &BTreeMap::new()))
         })
     };
-    let expected = [None, None, Some("isr-has-synced")];
-    assert_eq!([None, Some(2), Some(1)].map(commit), expected);
+    assert_eq!(commit((Syncs::Nothing, 0)), None);
+    for syncs in [Syncs::AllRecords, Syncs::Everything] {
+        assert_eq!(
+            [(syncs, 2), (syncs, 1)].map(commit),
+            [None, Some("isr-has-synced")]
+        );
+    }
 }
 
 #[test]

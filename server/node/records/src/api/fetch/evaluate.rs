@@ -367,6 +367,7 @@ fn read(
                 replica,
                 broker_epoch,
                 fetch_offset: target.fetch_offset,
+                synced_offset: target.synced_offset,
                 log_start_offset: target.log_start_offset,
                 can_append: !reader.reports_blocked || target.max_bytes != 0,
             };

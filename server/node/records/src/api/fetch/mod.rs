@@ -41,7 +41,7 @@ use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::runtime::read::ReadIsolation;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
 use highwater_security::quotas::QuotaKind;
-use highwater_storage::tags::ROOM_TAG;
+use highwater_storage::tags::{ROOM_TAG, SYNCED_TAG};
 use highwater_storage::{BrokerEpoch, BrokerId, TopicId};
 use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
@@ -450,17 +450,22 @@ fn session_request(request: FetchRequest, version: i16) -> SessionRequest {
             TopicRef::Name(name) => Some(Arc::clone(name)),
             TopicRef::Id(_) => None,
         };
-        targets.extend(topic.partitions.into_iter().map(|partition| FetchTarget {
-            key: PartitionKey {
-                topic: reference.clone(),
-                partition: partition.partition,
-            },
-            topic_name: topic_name.clone(),
-            fetch_offset: partition.fetch_offset,
-            max_bytes: partition.partition_max_bytes,
-            current_leader_epoch: partition.current_leader_epoch,
-            last_fetched_epoch: partition.last_fetched_epoch,
-            log_start_offset: partition.log_start_offset,
+        targets.extend(topic.partitions.into_iter().map(|partition| {
+            FetchTarget {
+                key: PartitionKey {
+                    topic: reference.clone(),
+                    partition: partition.partition,
+                },
+                topic_name: topic_name.clone(),
+                fetch_offset: partition.fetch_offset,
+                max_bytes: partition.partition_max_bytes,
+                current_leader_epoch: partition.current_leader_epoch,
+                last_fetched_epoch: partition.last_fetched_epoch,
+                log_start_offset: partition.log_start_offset,
+                // A report that cannot be read acknowledges nothing.
+                synced_offset: (partition.unknown_tagged_fields.get(&SYNCED_TAG))
+                    .map(|value| value[..].try_into().map_or(0, i64::from_be_bytes)),
+            }
         }));
     }
     let mut forgotten = Vec::new();

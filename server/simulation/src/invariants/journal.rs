@@ -1,0 +1,82 @@
+//! Reads the journal of a log directory, by its documented format and without the product's code.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::{Buf as _, Bytes};
+
+use super::sample::Batch;
+
+/// A batch that the journal has for a log, and where it belongs.
+pub(super) struct Copied {
+    pub(super) topic_id: u128,
+    pub(super) segment_base_offset: i64,
+    pub(super) position: usize,
+    pub(super) batch: Arc<Batch>,
+}
+
+/// The batches that no cut has removed for the log in `dir`, oldest first. `read` gives the bytes of a file.
+pub(super) fn batches_of(dir: &Path, read: impl Fn(&Path) -> Option<Vec<u8>>) -> Vec<Copied> {
+    let (Some(log_dir), Some(name)) = (dir.parent(), dir.file_name()) else {
+        return Vec::new();
+    };
+    let files = files(log_dir).filter_map(|(id, path)| Some((id, read(&path)?)));
+    let mut rounds = Vec::from_iter(files.flat_map(|(id, bytes)| rounds(id, bytes.into())));
+    rounds.sort_by_key(|(number, _)| *number);
+    let mut copied: Vec<Copied> = Vec::new();
+    for (_, mut entries) in rounds {
+        while entries.has_remaining() {
+            let topic_len = entries.get_u16().into();
+            let (topic, index) = (entries.split_to(topic_len), entries.get_i32());
+            let is_own = *name == *format!("{}-{index}", String::from_utf8_lossy(&topic));
+            let (offset, len) = (entries.get_i64(), entries.get_u32() as usize);
+            if len == 0 {
+                copied.retain(|it| !is_own || it.batch.last_offset() < offset);
+                continue;
+            }
+            let (topic_id, segment_base_offset) = (entries.get_u128(), entries.get_i64());
+            let mut position = entries.get_u32() as usize;
+            entries.advance(12);
+            let bytes = entries.split_to(len);
+            for batch in is_own
+                .then(|| Batch::parse_all(&bytes).0)
+                .into_iter()
+                .flatten()
+            {
+                let next = position + batch.bytes.len();
+                copied.push(Copied {
+                    topic_id,
+                    segment_base_offset,
+                    position,
+                    batch,
+                });
+                position = next;
+            }
+        }
+    }
+    copied
+}
+
+fn files(log_dir: &Path) -> impl Iterator<Item = (u64, PathBuf)> {
+    let entries = std::fs::read_dir(log_dir).into_iter().flatten().flatten();
+    entries.filter_map(|entry| {
+        let name = entry.file_name().into_string().ok()?;
+        let id = u64::from_str_radix(name.strip_prefix("journal-")?, 16).ok()?;
+        Some((id, entry.path()))
+    })
+}
+
+/// The number and the entries of each round of the file `id`, up to the first that is not whole.
+fn rounds(id: u64, mut bytes: Bytes) -> impl Iterator<Item = (u64, Bytes)> {
+    std::iter::from_fn(move || {
+        bytes.try_get_u64().ok().filter(|found| *found == id)?;
+        let (crc, len) = (
+            bytes.try_get_u32().ok()?,
+            bytes.try_get_u32().ok()? as usize,
+        );
+        let mut body = (16..=bytes.len())
+            .contains(&len)
+            .then(|| bytes.split_to(len))?;
+        (crc32c::crc32c(&body) == crc).then(|| (body.get_u64(), body.split_off(8)))
+    })
+}

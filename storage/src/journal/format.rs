@@ -1,0 +1,236 @@
+//! The bytes of a journal file, and what a start makes of them.
+//!
+//! A file is a series of rounds, each written with one sync. Behind the last one lie zeros, or the rounds of the file's
+//! earlier use. All numbers are big-endian.
+//!
+//! | part | fields |
+//! |---|---|
+//! | round | file id (8), CRC-32C (4) and length (4) of the rest, number (8), number of the last synced round (8), entries |
+//! | entry | length (2) and bytes of the topic's name, partition (4), first offset (8), length of the batches (4) |
+//! | the rest of an entry with batches | topic id (16), base offset of the segment (8), position (4), size, leader epoch and checksum of the previous batch (12), the batches |
+//!
+//! The file id is random, is in the file's name, and changes with each use. So neither an old round nor the bytes of a
+//! record can pass for a round.
+
+use std::collections::BTreeMap;
+
+use bytes::{Buf as _, BufMut as _, Bytes};
+use memchr::memmem::Finder;
+use uuid::Uuid;
+
+use crate::record_batch::{BatchHeader, Batches};
+use crate::types::{TopicId, TopicPartition};
+
+/// The file id, checksum and length.
+const FRAME_BYTES: usize = 16;
+
+/// Identifies a batch among those that could have the same place in a segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct BatchId {
+    pub(crate) next_offset: i64,
+    pub(crate) size: u32,
+    epoch: i32,
+    crc: u32,
+}
+
+impl BatchId {
+    pub(crate) fn of(header: &BatchHeader) -> Self {
+        Self {
+            next_offset: header.next_offset(),
+            size: header.size_in_bytes() as u32,
+            epoch: header.partition_leader_epoch,
+            crc: header.crc,
+        }
+    }
+}
+
+/// The place in a log right behind a batch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Place {
+    pub(crate) segment_base_offset: i64,
+    pub(crate) position: u32,
+    pub(crate) previous: BatchId,
+}
+
+/// Whole batches that a log has appended at `place`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Tail {
+    pub(crate) topic_id: TopicId,
+    pub(crate) place: Place,
+    pub(crate) batches: Bytes,
+}
+
+impl Tail {
+    /// The place behind the last batch.
+    pub(crate) fn end(&self) -> Place {
+        let last = Batches::new(&self.batches).map_while(Result::ok).last();
+        Place {
+            position: self.place.position + self.batches.len() as u32,
+            previous: last.map_or(self.place.previous, |(header, _)| BatchId::of(&header)),
+            ..self.place
+        }
+    }
+
+    /// Drops the batches that reach `offset`.
+    fn cut(&mut self, offset: i64) {
+        let batches = Batches::new(&self.batches).map_while(Result::ok);
+        let kept = batches.take_while(|(header, _)| header.last_offset() < offset);
+        let len = kept.map(|(_, batch)| batch.len()).sum();
+        self.batches.truncate(len);
+    }
+}
+
+/// What a round says about one log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Entry<T> {
+    Tail(T),
+    /// The batches of earlier entries that reach this offset have left the log.
+    Cut(i64),
+}
+
+/// Orders the rounds of a journal.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Numbers {
+    pub(super) own: u64,
+    /// The round that the same process has last synced, or 0.
+    pub(super) last_synced: u64,
+}
+
+pub(super) fn encode_round<'a>(
+    file_id: u64,
+    numbers: Numbers,
+    entries: impl Iterator<Item = (&'a TopicPartition, Entry<&'a Tail>)>,
+) -> Vec<u8> {
+    let mut out = Vec::with_capacity(4096);
+    out.put_u64(file_id);
+    out.put_u64(0);
+    out.put_u64(numbers.own);
+    out.put_u64(numbers.last_synced);
+    for (name, entry) in entries {
+        out.put_u16(name.topic.len() as u16);
+        out.put_slice(name.topic.as_bytes());
+        out.put_i32(name.partition);
+        match entry {
+            Entry::Cut(offset) => {
+                out.put_i64(offset);
+                out.put_u32(0);
+            }
+            Entry::Tail(tail) => {
+                let previous = tail.place.previous;
+                out.put_i64(previous.next_offset);
+                out.put_u32(tail.batches.len() as u32);
+                out.put_u128(tail.topic_id.0.as_u128());
+                out.put_i64(tail.place.segment_base_offset);
+                out.put_u32(tail.place.position);
+                out.put_u32(previous.size);
+                out.put_i32(previous.epoch);
+                out.put_u32(previous.crc);
+                out.put_slice(&tail.batches);
+            }
+        }
+    }
+    let body = &out[FRAME_BYTES..];
+    let frame = [crc32c::crc32c(body), body.len() as u32].map(u32::to_be_bytes);
+    out[8..FRAME_BYTES].copy_from_slice(frame.as_flattened());
+    out
+}
+
+/// The rest of the round that `bytes` begin with, behind its frame; `None` if it is torn or damaged.
+fn round_body(mut bytes: Bytes) -> Option<Bytes> {
+    bytes.try_get_u64().ok()?;
+    let (crc, len) = (bytes.try_get_u32().ok()?, bytes.try_get_u32().ok()?);
+    let body = split(&mut bytes, len as usize)?;
+    (crc32c::crc32c(&body) == crc).then_some(body)
+}
+
+fn split(bytes: &mut Bytes, len: usize) -> Option<Bytes> {
+    (len <= bytes.len()).then(|| bytes.split_to(len))
+}
+
+fn decode_entry(bytes: &mut Bytes) -> Option<(TopicPartition, Entry<Tail>)> {
+    let topic_len = bytes.try_get_u16().ok()?;
+    let topic = split(bytes, topic_len.into())?;
+    let name = TopicPartition::new(str::from_utf8(&topic).ok()?, bytes.try_get_i32().ok()?);
+    let (offset, len) = (bytes.try_get_i64().ok()?, bytes.try_get_u32().ok()?);
+    if len == 0 {
+        return Some((name, Entry::Cut(offset)));
+    }
+    let tail = Tail {
+        topic_id: TopicId(Uuid::from_u128(bytes.try_get_u128().ok()?)),
+        place: Place {
+            segment_base_offset: bytes.try_get_i64().ok()?,
+            position: bytes.try_get_u32().ok()?,
+            previous: BatchId {
+                next_offset: offset,
+                size: bytes.try_get_u32().ok()?,
+                epoch: bytes.try_get_i32().ok()?,
+                crc: bytes.try_get_u32().ok()?,
+            },
+        },
+        batches: split(bytes, len as usize)?,
+    };
+    Some((name, Entry::Tail(tail)))
+}
+
+/// What the files of a journal hold.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Contents {
+    /// For each log that is named, the tails that no cut has removed, oldest first.
+    pub(super) tails: BTreeMap<TopicPartition, Vec<Tail>>,
+    /// The id of each file, with the number of its last round or 0. The oldest comes first.
+    pub(super) last_rounds: Vec<(u64, u64)>,
+    /// Whether a round that was synced cannot be read.
+    pub(super) is_damaged: bool,
+}
+
+impl Contents {
+    /// Reads `files`, each given by its id and its bytes. A round is written only after the one before it is synced. So
+    /// a last round that is torn is no loss, while a gap before a whole round is one.
+    pub(super) fn of(files: &[(u64, Bytes)]) -> Self {
+        let (mut contents, mut rounds) = (Self::default(), Vec::new());
+        for (file_id, bytes) in files {
+            let id_bytes = file_id.to_be_bytes();
+            let (finder, mut position, mut last) = (Finder::new(&id_bytes), 0, 0);
+            let mut end = 0;
+            while let Some(skipped) = finder.find(&bytes[position..]) {
+                let start = position + skipped;
+                position = start + 1;
+                if let Some(mut body) = round_body(bytes.slice(start..)) {
+                    contents.is_damaged |= start != end;
+                    end = start + FRAME_BYTES + body.len();
+                    position = end;
+                    let (own, last_synced) = (body.try_get_u64(), body.try_get_u64());
+                    last = own.unwrap_or(last);
+                    rounds.push((last, last_synced.unwrap_or(0), body));
+                }
+            }
+            contents.last_rounds.push((*file_id, last));
+        }
+        contents.last_rounds.sort_by_key(|(_, last)| *last);
+        rounds.sort_by_key(|(own, ..)| *own);
+        let mut before = u64::MAX;
+        for (own, last_synced, entries) in rounds {
+            contents.is_damaged |= last_synced > before;
+            contents.add(entries);
+            before = own;
+        }
+        contents
+    }
+
+    fn add(&mut self, mut entries: Bytes) {
+        while !entries.is_empty() {
+            let Some((name, entry)) = decode_entry(&mut entries) else {
+                self.is_damaged = true;
+                return;
+            };
+            let tails = self.tails.entry(name).or_default();
+            match entry {
+                Entry::Tail(tail) => tails.push(tail),
+                Entry::Cut(offset) => tails.retain_mut(|tail| {
+                    tail.cut(offset);
+                    !tail.batches.is_empty()
+                }),
+            }
+        }
+    }
+}

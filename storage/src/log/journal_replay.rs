@@ -1,0 +1,116 @@
+//! Putting the tails that the [journal](crate::journal) has back into the segments, before log recovery.
+//!
+//! A replay only fills in what a crash has taken. It writes a batch if the segment has the batch before it, and no valid
+//! batch in its place. So it can be interrupted and repeated, and leaves alone what an operator, or a broker that knows
+//! no journal, has put there since.
+
+use std::fs::File;
+use std::io::{self, IoSlice};
+use std::path::Path;
+use std::sync::Arc;
+
+use highwater_host::fs;
+
+use super::open::OpenLog;
+use crate::checkpoint::read_partition_metadata;
+use crate::errors::{StorageError, if_found};
+use crate::journal::{BatchId, Tail};
+use crate::mapped_file::MappedFile;
+use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, Batches, verify_crc};
+use crate::segment::{LOG_SUFFIX, file_name};
+
+impl OpenLog {
+    /// The tails that the journal has of this log, without those of another topic with the same name.
+    pub(super) fn journaled_tails(&self) -> Result<Vec<Tail>, StorageError> {
+        let mut tails = self.log_dir.journal.tails_of(&self.topic_partition);
+        if !tails.is_empty() {
+            match read_partition_metadata(&self.dir) {
+                Ok(Some(topic_id)) => tails.retain(|tail| tail.topic_id == topic_id),
+                Ok(None) | Err(StorageError::Corrupt { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(tails)
+    }
+}
+
+/// Replays those of the `tails` that end behind `whole_below`, the offset up to which the log is known to lack nothing.
+/// Returns whether a segment has changed. It is synced then.
+pub(super) fn replay(
+    dir: &Arc<Path>,
+    tails: &[Tail],
+    whole_below: i64,
+) -> Result<bool, StorageError> {
+    let is_due = |tail: &&Tail| tail.end().previous.next_offset > whole_below;
+    let due = Vec::from_iter(tails.iter().filter(is_due));
+    let mut has_changed = false;
+    for tails in due.chunk_by(|a, b| a.place.segment_base_offset == b.place.segment_base_offset) {
+        let name = file_name(tails[0].place.segment_base_offset, LOG_SUFFIX);
+        let segment = MappedFile::new(Arc::clone(dir), name);
+        // Retention may have deleted the segment.
+        let bytes = if_found(replay_into(&segment, tails))
+            .map_err(|error| StorageError::io("replay the journal into", segment.path(), error))?;
+        if let Some(bytes @ 1..) = bytes {
+            tracing::info!(segment = %segment.path().display(), bytes, "restored records from the journal");
+            has_changed = true;
+        }
+    }
+    Ok(has_changed)
+}
+
+/// Returns how many bytes it has written.
+fn replay_into(segment: &MappedFile, tails: &[&Tail]) -> io::Result<usize> {
+    // The page cache may show bytes whose writeback has failed.
+    segment.read_from_disk_again(tails[0].place.position.into())?;
+    let (file, mut written) = (segment.file()?, 0);
+    for tail in tails {
+        let start = u64::from(tail.place.position);
+        let before = start.saturating_sub(tail.place.previous.size.into());
+        if header_at(&file, before)?.map(|it| BatchId::of(&it)) != Some(tail.place.previous) {
+            continue;
+        }
+        let mut position = start;
+        for batch in Batches::new(&tail.batches) {
+            let (_, batch) = batch.map_err(io::Error::other)?;
+            if read_at(&file, position, batch.len())?.as_deref() != Some(batch) {
+                if has_valid_batch_at(&file, position)? {
+                    break;
+                }
+                verify_crc(batch).map_err(io::Error::other)?;
+                segment.write_at(position, &mut [IoSlice::new(batch)])?;
+                written += batch.len();
+            }
+            position += batch.len() as u64;
+        }
+    }
+    if written > 0 {
+        segment.sync().map_err(|error| error.into_source())?;
+    }
+    Ok(written)
+}
+
+/// The `len` bytes at `position`; `None` if the file ends before them.
+fn read_at(file: &File, position: u64, len: usize) -> io::Result<Option<Vec<u8>>> {
+    let mut bytes = vec![0; len];
+    match fs::read_exact_at(file, &mut bytes, position) {
+        Ok(()) => Ok(Some(bytes)),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+fn header_at(file: &File, position: u64) -> io::Result<Option<BatchHeader>> {
+    let bytes = read_at(file, position, BATCH_HEADER_BYTES)?;
+    Ok(bytes.and_then(|bytes| BatchHeader::parse(&bytes).ok()))
+}
+
+fn has_valid_batch_at(file: &File, position: u64) -> io::Result<bool> {
+    let Some(header) = header_at(file, position)? else {
+        return Ok(false);
+    };
+    if position + header.size_in_bytes() as u64 > file.metadata()?.len() {
+        return Ok(false);
+    }
+    let batch = read_at(file, position, header.size_in_bytes())?;
+    Ok(batch.is_some_and(|batch| verify_crc(&batch).is_ok()))
+}

@@ -1,0 +1,335 @@
+//! Logs that sync through the journal. A power cut is imitated by cutting segments back after a crash; the simulation's
+//! `log_steps` has a disk that does it at each step.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+
+use highwater_host::Host;
+use parking_lot::Mutex;
+
+use super::*;
+use crate::checkpoint::Durability;
+use crate::log::{RoundOutcome, flush_owed_together};
+use crate::log_manager::UpkeepSettings;
+use crate::producer_state::TxnCheck;
+use crate::record_batch::Effort;
+use crate::types::TopicId;
+
+fn create(logs: &LogManager, index: i32, topic_id: u128) -> Arc<Log> {
+    let (name, id) = (
+        TopicPartition::new("t", index),
+        TopicId(uuid::Uuid::from_u128(topic_id)),
+    );
+    (logs.get_or_create(&name, Some(id), LogConfig::default(), NOW_MS)).unwrap()
+}
+
+fn start(root: &Path) -> (LogManager, Arc<Log>) {
+    let logs = start_manager(root, &LogConfig::default());
+    let log = create(&logs, 0, 1);
+    (logs, log)
+}
+
+/// Appends the record `value` as with `acks=all`.
+fn append_all(log: &Log, value: i64) {
+    let origin = AppendOrigin::Client;
+    let batch = log.validate(&batch(value, 1), origin, NOW_MS, Effort::Unlimited);
+    let (batch, epoch) = (batch.unwrap(), LeaderEpoch(0));
+    (log.append_validated(
+        batch.as_slice(),
+        epoch,
+        origin,
+        TxnCheck::None,
+        Durability::Synced,
+        NOW_MS,
+    ))
+    .unwrap();
+}
+
+/// Appends and flushes each value as a broker does. Returns how many went through the journal.
+fn write(log: &Arc<Log>, values: impl IntoIterator<Item = i64>) -> usize {
+    let is_journaled = |value: &i64| {
+        append_all(log, *value);
+        let outcomes = flush_owed_together(std::slice::from_ref(log));
+        log.flush_owed().unwrap();
+        matches!(outcomes[..], [RoundOutcome::Synced])
+    };
+    values.into_iter().filter(is_journaled).count()
+}
+
+fn values(log: &Log) -> Vec<i64> {
+    let read = log.read(0, usize::MAX, i64::MAX, true).unwrap();
+    Vec::from_iter(
+        records(&read.records)
+            .iter()
+            .map(|(_, value)| value.parse::<i64>().unwrap()),
+    )
+}
+
+fn journal_files(root: &Path) -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(root)
+        .unwrap()
+        .map(|it| it.unwrap().path());
+    Vec::from_iter(paths.filter(|path| path.to_string_lossy().contains("/journal-")))
+}
+
+/// Leaves the first segment of `t-0` with so many batches of one digit.
+fn keep_batches(root: &Path, count: usize) {
+    let file = File::options()
+        .write(true)
+        .open(root.join(format!("t-0/{:020}.log", 0)));
+    file.unwrap()
+        .set_len((count * batch(0, 1).len()) as u64)
+        .unwrap();
+}
+
+/// Runs `work` on the log, and ends without a shutdown.
+fn crash_after(root: &Path, work: impl FnOnce(&LogManager, &Arc<Log>)) {
+    let (logs, log) = start(root);
+    work(&logs, &log);
+}
+
+/// Counts syncs, and fails the next one if it is told to.
+#[derive(Default)]
+struct Disk {
+    syncs: Mutex<usize>,
+    error: Mutex<Option<io::Error>>,
+}
+
+impl Host for Disk {
+    fn sync_data(&self, _: &File) -> io::Result<()> {
+        *self.syncs.lock() += 1;
+        self.error.lock().take().map_or(Ok(()), Err)
+    }
+}
+
+fn enter_disk() -> (Arc<Disk>, highwater_host::Entered) {
+    let disk = Arc::<Disk>::default();
+    (Arc::clone(&disk), highwater_host::enter(disk))
+}
+
+#[test]
+fn one_sync_serves_all_small_tails_and_moves_no_recovery_point() {
+    let (root, (disk, _entered)) = (tempfile::tempdir().unwrap(), enter_disk());
+    let logs = start_manager(root.path(), &LogConfig::default());
+    let all = Vec::from_iter((0..20).map(|index| create(&logs, index, 1)));
+    for log in &all {
+        assert_eq!(write(log, [0]), 0, "a new segment's name has to be synced");
+        append_all(log, 1);
+    }
+    (2..1000).for_each(|value| append_all(&all[0], value));
+    *disk.syncs.lock() = 0;
+    let outcomes = flush_owed_together(&all);
+    assert!(matches!(outcomes[0], RoundOutcome::Refused) && all[0].is_flush_owed());
+    assert!((all[1..].iter()).all(|log| (log.synced_offset(), log.recovery_point()) == (2, 0)));
+    (0..3).for_each(|_| logs.run_flush(0, NOW_MS));
+    assert_eq!(*disk.syncs.lock(), 1);
+    let [file] = &journal_files(root.path())[..] else {
+        panic!("one file is enough");
+    };
+    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o007, 0);
+    logs.close(1).unwrap();
+    assert_eq!(journal_files(root.path()), [] as [PathBuf; 0]);
+}
+
+#[test]
+fn a_start_puts_back_what_the_segment_has_lost_as_often_as_it_takes() {
+    let root = tempfile::tempdir().unwrap();
+    crash_after(root.path(), |_, log| assert_eq!(write(log, 0..5), 4));
+    for kept in [1, 3, 5] {
+        keep_batches(root.path(), kept);
+        let (_logs, log) = start(root.path());
+        assert_eq!(
+            (values(&log), log.is_incomplete()),
+            (vec![0, 1, 2, 3, 4], false)
+        );
+    }
+}
+
+#[test]
+fn a_replay_brings_back_nothing_that_was_truncated_or_deleted() {
+    let truncate = |_: &LogManager, log: &Arc<Log>| log.truncate_to(2).unwrap();
+    let begin_anew = |_: &LogManager, log: &Arc<Log>| {
+        log.truncate_fully_and_start_at(0).unwrap();
+        write(log, 0..2);
+    };
+    let create_again = |logs: &LogManager, log: &Arc<Log>| {
+        assert!(
+            logs.delete_all(&[log.topic_partition().clone()], NOW_MS)
+                .is_empty()
+        );
+        write(&create(logs, 0, 1), 0..2);
+    };
+    for change in [truncate, begin_anew, create_again] {
+        // The tails may also be those of an earlier run.
+        for is_restarted in [false, true] {
+            let root = tempfile::tempdir().unwrap();
+            crash_after(root.path(), |logs, log| {
+                write(log, 0..5);
+                if !is_restarted {
+                    change(logs, log);
+                }
+            });
+            if is_restarted {
+                crash_after(root.path(), change);
+            }
+            let (_logs, log) = start(root.path());
+            assert_eq!((values(&log), log.is_incomplete()), (vec![0, 1], false));
+        }
+    }
+}
+
+/// Has `work` done by a broker that knows no journal.
+fn without_journal(root: &Path, work: impl FnOnce(&LogManager, &Arc<Log>)) {
+    let files = journal_files(root).into_iter();
+    let kept = Vec::from_iter(files.map(|path| (std::fs::read(&path).unwrap(), path)));
+    kept.iter()
+        .for_each(|(_, path)| std::fs::remove_file(path).unwrap());
+    crash_after(root, work);
+    kept.iter()
+        .for_each(|(bytes, path)| std::fs::write(path, bytes).unwrap());
+}
+
+#[test]
+fn a_replay_leaves_alone_what_a_broker_without_a_journal_has_done() {
+    let overwrite = |_: &LogManager, log: &Arc<Log>| {
+        log.truncate_to(2).unwrap();
+        append_all(log, 7);
+    };
+    let truncate_and_stop = |logs: &LogManager, log: &Arc<Log>| {
+        log.truncate_to(2).unwrap();
+        logs.close(1).unwrap();
+    };
+    let replace_topic = |logs: &LogManager, log: &Arc<Log>| {
+        assert!(
+            logs.delete_all(&[log.topic_partition().clone()], NOW_MS)
+                .is_empty()
+        );
+        append_all(&create(logs, 0, 2), 0);
+    };
+    let cases: [(fn(&LogManager, &Arc<Log>), &[i64]); 3] = [
+        (overwrite, &[0, 1, 7]),
+        (truncate_and_stop, &[0, 1]),
+        (replace_topic, &[0]),
+    ];
+    for (work, expected) in cases {
+        let root = tempfile::tempdir().unwrap();
+        crash_after(root.path(), |_, log| _ = write(log, 0..5));
+        without_journal(root.path(), work);
+        for _ in 0..2 {
+            let logs = start_manager(root.path(), &LogConfig::default());
+            assert_eq!(values(&logs.logs()[0]), expected);
+        }
+    }
+}
+
+#[test]
+fn a_damaged_journal_leaves_its_logs_incomplete_until_they_have_a_leader() {
+    let root = tempfile::tempdir().unwrap();
+    crash_after(root.path(), |_, log| _ = write(log, 0..5));
+    let path = journal_files(root.path()).remove(0);
+    let mut bytes = std::fs::read(&path).unwrap();
+    let third = memchr::memmem::find(&bytes, &batch(2, 1)[16..]).unwrap();
+    bytes[third] ^= 1;
+    std::fs::write(&path, bytes).unwrap();
+    keep_batches(root.path(), 1);
+    for _ in 0..2 {
+        let (logs, log) = start(root.path());
+        assert_eq!((values(&log), log.is_incomplete()), (vec![0, 1], true));
+        logs.close(1).unwrap();
+    }
+    assert_eq!(journal_files(root.path()), [path.with_extension("damaged")]);
+    crash_after(root.path(), |_, log| log.on_leader_elected());
+    assert!(!start(root.path()).1.is_incomplete());
+}
+
+#[test]
+fn a_log_that_ends_before_its_tails_is_incomplete_and_never_gets_them_later() {
+    let root = tempfile::tempdir().unwrap();
+    crash_after(root.path(), |_, log| _ = write(log, 0..5));
+    keep_batches(root.path(), 0);
+    crash_after(root.path(), |_, log| {
+        assert!(log.is_incomplete());
+        write(log, [0]);
+    });
+    assert_eq!(values(&start(root.path()).1), [0]);
+}
+
+#[test]
+fn a_failed_sync_takes_the_logs_of_its_round_offline_and_a_full_disk_none() {
+    for (errno, is_online) in [
+        (rustix::io::Errno::IO, false),
+        (rustix::io::Errno::NOSPC, true),
+    ] {
+        let (root, (disk, _entered)) = (tempfile::tempdir().unwrap(), enter_disk());
+        let (logs, log) = start(root.path());
+        let other = create(&logs, 1, 1);
+        assert_eq!((write(&log, 0..2), write(&other, 0..2)), (1, 1));
+        append_all(&log, 2);
+        *disk.error.lock() = Some(errno.into());
+        flush_owed_together(std::slice::from_ref(&log));
+        assert_eq!(log.synced_offset(), 2);
+        assert_eq!(log.flush_owed().is_ok(), is_online);
+        assert_eq!(log.synced_offset() == 3, is_online);
+        logs.look_at_space();
+        assert_eq!(write(&other, 2..4), 2);
+        assert_eq!(
+            journal_files(root.path()).len(),
+            2,
+            "the file is not written again"
+        );
+    }
+}
+
+/// Limits a file of the journal to 960 bytes.
+fn use_small_files(logs: &LogManager) {
+    drop(logs.start_upkeep(UpkeepSettings {
+        reserve_ahead_bytes: 0,
+        writeback_bytes: 0,
+        recovery_mark_bytes: 30,
+    }));
+}
+
+#[test]
+fn a_file_is_used_again_once_the_segments_are_synced_also_those_of_idle_logs() {
+    let root = tempfile::tempdir().unwrap();
+    let (logs, idle) = start(root.path());
+    use_small_files(&logs);
+    let busy = create(&logs, 1, 1);
+    write(&idle, 0..2);
+    assert!(write(&busy, 0..30) < 20, "two files are full");
+    assert_eq!(journal_files(root.path()).len(), 2);
+    let release = busy.take_journal_release().expect("it is due");
+    let synced = highwater_host::testing::Syncs::during(|| release.run());
+    assert!(synced.contains(&idle.dir().join(format!("{:020}.log", 0))));
+    assert_eq!(write(&busy, 30..40), 10);
+    assert_eq!(journal_files(root.path()).len(), 2);
+    drop((logs, idle, busy));
+    let (logs, idle) = start(root.path());
+    assert!(!idle.is_incomplete());
+    assert_eq!(values(&create(&logs, 1, 1)), Vec::from_iter(0..40));
+}
+
+#[test]
+fn a_log_that_cannot_be_opened_keeps_its_tails_and_holds_up_no_other() {
+    let root = tempfile::tempdir().unwrap();
+    crash_after(root.path(), |_, log| _ = write(log, 0..5));
+    keep_batches(root.path(), 1);
+    let obstacle = root.path().join("t-0/holes");
+    std::fs::write(&obstacle, "unreadable").unwrap();
+    let logs = start_manager(root.path(), &LogConfig::default());
+    use_small_files(&logs);
+    assert_eq!(logs.offline_partitions().len(), 1);
+    let other = create(&logs, 1, 1);
+    for value in 0..30 {
+        write(&other, [value]);
+        logs.run_flush(0, NOW_MS);
+    }
+    other.truncate_to(2).unwrap();
+    drop((logs.close(1), logs, other));
+    std::fs::remove_file(obstacle).unwrap();
+    keep_batches(root.path(), 1);
+    let (logs, log) = start(root.path());
+    assert_eq!(values(&log), [0, 1, 2, 3, 4]);
+    assert_eq!(values(&create(&logs, 1, 1)), [0, 1]);
+}

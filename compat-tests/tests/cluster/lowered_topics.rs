@@ -70,7 +70,11 @@ fn wait_for_isr(cluster: &Cluster, topic: &str, isr: &[i32]) {
 }
 
 fn has_min_isr(cluster: &Cluster, topic: &str, min_isr: usize) -> bool {
-    let settings = tool(cluster, "configs", &format!("--describe --topic {topic}"));
+    let settings = tool(
+        cluster,
+        "configs",
+        &format!("--describe --all --topic {topic}"),
+    );
     settings.contains(&format!(" min.insync.replicas={min_isr} "))
 }
 
@@ -92,13 +96,16 @@ fn internal_topics_grow_with_the_cluster_across_a_restart_and_a_change_of_contro
         start(cluster, &[2]);
         for topic in topics {
             wait_for_isr(cluster, topic, &[1, 2]);
+            eventually(Cluster::PATIENCE, "a minimum for two replicas", || {
+                has_min_isr(cluster, topic, 1).then_some(())
+            });
         }
         cluster.kill(cluster.quorum(1).unwrap().leader).unwrap();
         start(cluster, &[3]);
         for topic in topics {
             wait_for_isr(cluster, topic, &[1, 2, 3]);
         }
-        for topic in [TRANSACTIONS, SHARE_STATE, SCHEMAS] {
+        for topic in topics {
             eventually(Cluster::PATIENCE, "a higher minimum", || {
                 has_min_isr(cluster, topic, 2).then_some(())
             });

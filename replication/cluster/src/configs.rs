@@ -2,6 +2,7 @@
 //!
 //! All of them end in the same check, [`ConfigRules::validate`], so that no path takes a value that another refuses.
 
+use super::automatic_min_isr::leave_to_user;
 use super::error::{ClusterError, check_record_count};
 use super::image::{ClusterImage, ConfigMap, ConfigResource, ResourceType};
 use super::lowered::keep_min_isr;
@@ -176,6 +177,9 @@ fn validated_records(
     for (key, value) in changes {
         if key == MIN_INSYNC_REPLICAS && resource.resource_type == ResourceType::Topic {
             records.extend(keep_min_isr(image, &resource.name));
+        }
+        if key == MIN_INSYNC_REPLICAS {
+            records.extend(leave_to_user(image, resource));
         }
         // A broker reloads what a record names, so it gets one even for the value that it has (KAFKA-14136).
         if previous.get(&key) == value.as_ref() && resource.resource_type != ResourceType::Broker {

@@ -42,6 +42,7 @@ pub mod alter_partition;
 pub mod apply;
 mod apply_error;
 pub mod assign_dirs;
+pub mod automatic_min_isr;
 pub mod broker_changes;
 pub mod brokers;
 pub mod catch_up;

@@ -141,11 +141,22 @@ pub(super) fn keep_min_isr(image: &ClusterImage, topic: &str) -> Option<Metadata
 /// What a [`Step`] raises, and to which value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Raised {
-    Replicas { topic: Arc<str>, replicas: usize },
-    MinIsr { topic: Arc<str>, min_isr: usize },
+    Replicas {
+        topic: Arc<str>,
+        replicas: usize,
+    },
+    MinIsr {
+        topic: Arc<str>,
+        min_isr: usize,
+    },
+    /// The topic has got or lost an [automatic minimum](super::automatic_min_isr) of its own.
+    AutomaticMinIsr {
+        topic: Arc<str>,
+        has_own: bool,
+    },
 }
 
-/// One change of one lowered topic.
+/// One change of one topic.
 #[derive(Debug, Default)]
 pub struct Step {
     pub records: Vec<MetadataRecord>,

@@ -1,12 +1,12 @@
 //! The active controller's task that raises what was lowered in a topic for lack of brokers. The rules are in
-//! [`highwater_replication::cluster::lowered`].
+//! [`highwater_replication::cluster::lowered`]. It also fits the [`automatic_min_isr`] to the replicas of each topic.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use highwater_config::DynamicConfig;
-use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::lowered::{Raised, Step, Wanted, next_step, settings_prefix};
+use highwater_replication::cluster::{ClusterImage, automatic_min_isr};
 use tokio::time::sleep;
 
 use crate::config_rules::replication_defaults;
@@ -52,15 +52,28 @@ async fn commit_step(controller: &ControllerHandle, config: Arc<DynamicConfig>) 
             min_isr,
             "raised min.insync.replicas of a topic that now has all its replicas"
         ),
+        Ok(Some(Raised::AutomaticMinIsr { topic, has_own })) => {
+            let change = if has_own {
+                "set min.insync.replicas=1 for a topic that now has two replicas"
+            } else {
+                "a topic that was given min.insync.replicas=1 for its two replicas now has the cluster's minimum"
+            };
+            tracing::info!(%topic, "{change}");
+        }
         Ok(None) => {}
-        Err(error) => log_failure("adding replicas to a topic", &error),
+        Err(error) => log_failure(
+            "changing the replicas or the minimum ISR of a topic",
+            &error,
+        ),
     }
 }
 
 fn due_step(image: &ClusterImage, config: &DynamicConfig) -> Option<Step> {
     let defaults = replication_defaults(&config.current());
-    next_step(image, &defaults, &|topic, wanted| {
-        within_settings(config, topic, wanted)
+    automatic_min_isr::next_step(image, &defaults).or_else(|| {
+        next_step(image, &defaults, &|topic, wanted| {
+            within_settings(config, topic, wanted)
+        })
     })
 }
 

@@ -17,6 +17,7 @@ use super::initial_features::InitialFeatures;
 use super::publishing::Publishing;
 use super::quorum::{Events, Quorum, QuorumEvent, QuorumSettings};
 use super::writer::{Activation, Writer, WriterState};
+use crate::bootstrap::InitialMinIsr;
 use crate::error::ControllerError;
 use crate::metadata::{MetadataPublisher, MetadataReplica, MetadataSubscriber};
 use crate::quorum_view::QuorumView;
@@ -30,9 +31,8 @@ const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct ControllerSettings {
     /// The quorum that it is part of.
     pub quorum: QuorumSettings,
-    /// `min.insync.replicas` of the static configuration: a new cluster keeps it in its metadata, as leader and
-    /// controller must agree on it (KIP-966).
-    pub min_insync_replicas: i32,
+    /// What a new cluster keeps in its metadata.
+    pub min_insync_replicas: InitialMinIsr,
 }
 
 /// The running controller. Dropping it leaves its threads to end by themselves; [`Controller::stop`] waits for them.

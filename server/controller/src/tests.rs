@@ -83,7 +83,10 @@ fn settings() -> ControllerSettings {
             max_bytes_between_snapshots: u64::MAX,
             security: Default::default(),
         },
-        min_insync_replicas: 1,
+        min_insync_replicas: crate::InitialMinIsr {
+            configured: 1,
+            is_automatic: false,
+        },
     }
 }
 

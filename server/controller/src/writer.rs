@@ -28,7 +28,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use self::group::Group;
-use super::bootstrap::first_records;
+use super::bootstrap::{InitialMinIsr, first_records};
 use super::handle::ChangeRequest;
 use super::in_flight::{Fate, InFlight, Place};
 use super::initial_credentials::InitialCredentials;
@@ -61,7 +61,7 @@ pub(super) struct Writer {
     /// The newest committed image.
     pub(super) image: Arc<ClusterImage>,
     /// `min.insync.replicas` for a new cluster.
-    pub(super) min_insync_replicas: i32,
+    pub(super) min_insync_replicas: InitialMinIsr,
     pub(super) initial_features: InitialFeatures,
     pub(super) initial_credentials: Arc<InitialCredentials>,
     /// Announces that this node has become active, or has failed.

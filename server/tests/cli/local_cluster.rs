@@ -46,7 +46,7 @@ impl Site {
         command
     }
 
-    fn start(&self, options: &str) -> Running {
+    pub(super) fn start(&self, options: &str) -> Running {
         self.start_and_read(options).0
     }
 
@@ -102,7 +102,7 @@ impl Site {
     }
 
     /// Kills a node, and returns what the cluster says about it.
-    fn kill(&self, cluster: &mut Running, node: &str) -> String {
+    pub(super) fn kill(&self, cluster: &mut Running, node: &str) -> String {
         self.signal(node, Signal::KILL);
         let report = read_until(cluster, RESTART);
         assert!(!self.dir.path().join(node).with_extension("pid").exists());
@@ -139,7 +139,7 @@ pub(super) fn printed_by(command: &Output) -> String {
 }
 
 #[track_caller]
-fn assert_refused(command: &Output, words: &str) {
+pub(super) fn assert_refused(command: &Output, words: &str) {
     assert_eq!(command.status.code(), Some(1));
     assert_says(&stderr(command), words);
 }
@@ -152,7 +152,7 @@ pub(super) fn assert_says(text: &str, words: &str) {
 #[test]
 fn dedicated_controllers_outlive_all_brokers() {
     let site = Site::new();
-    let mut cluster = site.start("--controllers 3 --topic orders");
+    let mut cluster = site.start("--controllers 3 --topic orders --override min.insync.replicas=1");
     site.kill(&mut cluster, "broker-1");
     let report = site.kill(&mut cluster, "broker-2");
     assert_says(&report, "1 of 3 brokers and 3 of 3 controllers");

@@ -8,6 +8,7 @@ mod cluster_id;
 mod connecting;
 mod console;
 mod consumer_groups;
+mod default_min_isr;
 mod directories;
 mod embedded;
 mod exit_codes;

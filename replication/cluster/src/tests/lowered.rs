@@ -32,7 +32,7 @@ fn lowered(partitions: usize, brokers: &[i32]) -> ClusterImage {
     apply(&image, &[wanted.note(&created)])
 }
 
-fn topic_id(image: &ClusterImage) -> TopicId {
+pub(super) fn topic_id(image: &ClusterImage) -> TopicId {
     image.topic("t").expect("the topic").id
 }
 
@@ -49,7 +49,7 @@ fn raised(mut image: ClusterImage) -> ClusterImage {
     image
 }
 
-fn reassigned(image: &ClusterImage, replicas: Option<Vec<i32>>) -> ClusterImage {
+pub(super) fn reassigned(image: &ClusterImage, replicas: Option<Vec<i32>>) -> ClusterImage {
     let request = [Reassignment {
         topic: "t".to_owned(),
         partition: 0,

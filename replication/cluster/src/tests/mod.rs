@@ -3,6 +3,7 @@
 mod alter_partition;
 mod apply;
 mod assign_dirs;
+mod automatic_min_isr;
 mod broker_life;
 mod catch_up;
 mod churn;

@@ -186,7 +186,7 @@ settings! {
         "default.replication.factor" as default_replication_factor: Int = "1" => "Default replication factor of a new topic. The controller's value applies. A value set on a broker applies only to the topics that this broker auto-creates.",
             requires |factor| factor >= 1, "a whole number from 1 to 32767 is expected";
         "delete.topic.enable" as delete_topic_enable: Boolean = "true" => "Whether topics may be deleted.";
-        "min.insync.replicas": Int = "1", at_least(1).cluster_wide() => "Minimum number of in-sync replicas for a write with acks=all to be accepted.";
+        "min.insync.replicas": Int = "1", at_least(1).cluster_wide() => "Minimum number of in-sync replicas for a write with acks=all to be accepted. If it is not set, a new cluster whose default.replication.factor is 3 or more uses 2, and 1 for topics with two replicas.";
         "max.request.partition.size.limit" as max_request_partition_size_limit: Int = "2000", at_least(1) => "Maximum number of partitions in one DescribeTopicPartitions response.";
     }
     not_supported_yet {

@@ -166,15 +166,19 @@ impl InternalTopic {
                 ("unclean.leader.election.enable", "false".to_owned()),
             ],
             // A schema that a power cut loses would leave its records unreadable, and its id to another schema.
-            Self::Schemas => vec![
-                ("cleanup.policy", "compact".to_owned()),
-                ("flush.messages", "1".to_owned()),
-                (
-                    "min.insync.replicas",
-                    fitting.max(of_broker.unwrap_or(1)).to_string(),
-                ),
-                ("unclean.leader.election.enable", "false".to_owned()),
-            ],
+            Self::Schemas => {
+                let mut configs = vec![
+                    ("cleanup.policy", "compact".to_owned()),
+                    ("flush.messages", "1".to_owned()),
+                    ("unclean.leader.election.enable", "false".to_owned()),
+                ];
+                // The cluster's 2 may be the automatic minimum, which the controller fits to fewer replicas.
+                if fitting == 2 || of_broker != Some(2) {
+                    let minimum = fitting.max(of_broker.unwrap_or(1));
+                    configs.push(("min.insync.replicas", minimum.to_string()));
+                }
+                configs
+            }
             // Only the coordinator deletes records. Kafka leaves the topic open to `log.retention.bytes`.
             Self::ShareState => vec![
                 ("cleanup.policy", "delete".to_owned()),

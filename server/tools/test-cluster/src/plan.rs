@@ -25,13 +25,15 @@ const KAFKA_TIMING_VARIABLE: &str = "HIGHWATER_KAFKA_TIMING";
 const HEARTBEAT_INTERVAL: &str = "broker.heartbeat.interval.ms";
 
 /// The test cluster's default settings. docs/test-cluster.md lists the ones that differ from a broker's defaults.
-const DEFAULTS: [(&str, &str); 7] = [
+const DEFAULTS: [(&str, &str); 8] = [
     (
         "listener.security.protocol.map",
         "CLIENTS:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
     ),
     ("offsets.topic.num.partitions", "1"),
     ("transaction.state.log.num.partitions", "1"),
+    // A test can stop all brokers but one, and go on writing.
+    ("min.insync.replicas", "1"),
     // A leader stays where a test has put it.
     ("auto.leader.rebalance.enable", "false"),
     (HEARTBEAT_INTERVAL, "400"),

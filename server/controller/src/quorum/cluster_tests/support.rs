@@ -257,7 +257,10 @@ impl Cluster {
                 max_bytes_between_snapshots: u64::MAX,
                 ..shipped.quorum_settings(own)
             },
-            min_insync_replicas: 1,
+            min_insync_replicas: crate::InitialMinIsr {
+                configured: 1,
+                is_automatic: false,
+            },
         };
         (self.settings)(&mut settings);
         settings

@@ -9,7 +9,7 @@ use highwater_config::{BrokerConfig, QuorumVoter};
 use highwater_controller::metadata::{MetadataPublisher, MetadataReplica};
 use highwater_controller::{
     Controller, ControllerBackground, ControllerHandle, ControllerNode, ControllerSettings,
-    QuorumSettings, QuorumView, replication_defaults, sweep_deleted_users,
+    InitialMinIsr, QuorumSettings, QuorumView, replication_defaults, sweep_deleted_users,
 };
 use highwater_host::task;
 use highwater_peer::controller_registration::keep_registered;
@@ -60,7 +60,7 @@ impl MetadataSource {
                     directory_id,
                     ..config.quorum_settings(own)
                 },
-                min_insync_replicas: replication_defaults(config).min_insync_replicas,
+                min_insync_replicas: InitialMinIsr::of(config),
             };
             let controller = Controller::start(replica, settings, Vec::new())?;
             (controller.handle().clone(), Part::Controller(controller))

@@ -99,7 +99,7 @@ pub(super) fn drain_warnings(survey: &Survey, targets: &[Vec<i32>]) -> Vec<Strin
     let warnings = lowered.into_iter().map(|(topic, replicas)| {
         let min_isr = survey.min_isrs.get(topic).unwrap_or(&1);
         format!(
-            "Warning: {topic} will have only {replicas} replica(s), and keeps min.insync.replicas={min_isr}. \
+            "Warning: {topic} will have only {replicas} replica(s). It now has min.insync.replicas={min_isr}. \
              If the cluster grows again, add replicas with --replication-factor."
         )
     });

@@ -9,7 +9,9 @@ use highwater_diagnosis::About;
 use highwater_network::{ListenerKind, RequestContext};
 use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics};
 use highwater_replication::cluster::lowered::Wanted;
-use highwater_replication::cluster::{ClusterImage, ConfigMap, topic_name};
+use highwater_replication::cluster::{
+    ClusterImage, ConfigMap, MetadataRecord, automatic_min_isr, topic_name,
+};
 use highwater_storage::TopicId;
 use highwater_storage::tags::WANTED_TAG;
 use kafka_protocol::ResponseError;
@@ -61,14 +63,20 @@ pub(super) async fn handle(
         let new_id = &mut TopicId::random;
         let (mut records, results) =
             create_topics(image, &requested, defaults, &rules, new_id, &mut admit)?;
+        let (requested, mut minimums) = (by_name(&requested), HashMap::new());
         for (name, result) in &results {
-            if let (Some(wanted), Ok(created)) = (lowered.get(name), result) {
-                records.push(wanted.note(created));
+            if let (Some(topic), Ok(created)) = (requested.get(name.as_str()), result) {
+                records.extend(lowered.get(name).map(|wanted| wanted.note(created)));
+                let minimum = automatic_min_isr::of_new_topic(image, topic, created);
+                if let Some(MetadataRecord::Config(set)) = minimum.first() {
+                    minimums.insert(name.clone(), set.clone());
+                }
+                records.extend(minimum);
             }
         }
-        unless_validating(validate_only, Ok((records, results)))
+        unless_validating(validate_only, Ok((records, (results, minimums))))
     });
-    let results = submitted.await?;
+    let (results, mut minimums) = submitted.await?;
     let names = results.iter().map(|(name, _)| &**name);
     until_hosted(part, ctx, request.timeout_ms, names.collect()).await;
     let errors = results
@@ -76,13 +84,15 @@ pub(super) async fn handle(
         .filter_map(|(_, result)| result.as_ref().err());
     let throttle_ms = mutation_quota::throttle(ctx, QUOTA_REFUSALS_FROM, errors);
     let image = part.controller.committed().image();
-    let by_name: HashMap<&str, &NewTopic> = topics
-        .iter()
-        .map(|topic| (topic.name.as_str(), topic))
-        .collect();
+    let by_name = by_name(&topics);
     let responses = results.into_iter().map(|(name, result)| match result {
         Ok(created) => {
-            let configs = configs_of(by_name.get(name.as_str()));
+            let mut configs = configs_of(by_name.get(name.as_str()));
+            configs.extend(
+                minimums
+                    .remove(&name)
+                    .and_then(|set| Some((set.name, set.value?))),
+            );
             created_topic(part, ctx, &image, name, &created, &configs)
         }
         // A request that only validates asks a question, and leaves no topic missing.
@@ -101,6 +111,10 @@ pub(super) async fn handle(
     Ok(CreateTopicsResponse::default()
         .with_throttle_time_ms(throttle_ms)
         .with_topics(responses.chain(denied).collect()))
+}
+
+fn by_name(topics: &[NewTopic]) -> HashMap<&str, &NewTopic> {
+    HashMap::from_iter(topics.iter().map(|topic| (topic.name.as_str(), topic)))
 }
 
 /// The topics for which a broker would ask for more replicas if there were more brokers. A client's request has none,

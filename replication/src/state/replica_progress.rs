@@ -52,8 +52,6 @@ pub struct ReplicaProgress {
     /// How far the follower counts for the high watermark and for joining the ISR: its log end
     /// offset, or less while it owes a flush.
     pub acknowledged_offset: i64,
-    /// Since when the follower has owed a flush without completing any.
-    pub unsynced_since_ms: Option<i64>,
     /// The follower's log start offset, as of its last fetch; -1 while it is not known.
     pub log_start_offset: i64,
     pub last_fetch_ms: Option<i64>,
@@ -72,7 +70,6 @@ impl ReplicaProgress {
     pub const UNKNOWN: Self = Self {
         log_end_offset: -1,
         acknowledged_offset: -1,
-        unsynced_since_ms: None,
         log_start_offset: -1,
         last_fetch_ms: None,
         last_fetch_leader_log_end_offset: -1,
@@ -144,8 +141,6 @@ impl ReplicaProgress {
             .fetch_offset
             .min(fetch.synced_offset.unwrap_or(i64::MAX));
         let moved = self.acknowledged_offset != acknowledged;
-        let since_ms = self.unsynced_since_ms.filter(|_| !moved).unwrap_or(now_ms);
-        self.unsynced_since_ms = (acknowledged < fetch.fetch_offset).then_some(since_ms);
         self.acknowledged_offset = acknowledged;
         self.log_end_offset = fetch.fetch_offset;
         self.log_start_offset = fetch.log_start_offset;
@@ -158,15 +153,14 @@ impl ReplicaProgress {
     }
 
     /// Whether the follower has all of the leader's records, or had them at most
-    /// `replica.lag.time.max.ms` ago. How many records it lacks does not matter. One whose flush
-    /// takes longer than that is not caught up, although it fetches.
+    /// `replica.lag.time.max.ms` ago. How many records it lacks does not matter. One that fetches
+    /// counts however slow its syncs are: it stops fetching if they fail, and is fenced if they hang.
     #[must_use]
     pub fn is_caught_up(&self, leader_log_end_offset: i64, moment: &Moment<'_>) -> bool {
         let is_recent =
             |ms: i64| moment.now_ms.saturating_sub(ms) <= moment.replica_lag_time_max_ms;
-        (self.log_end_offset == leader_log_end_offset
-            || self.last_caught_up_ms.is_some_and(is_recent))
-            && self.unsynced_since_ms.is_none_or(is_recent)
+        self.acknowledged_offset == leader_log_end_offset
+            || self.last_caught_up_ms.is_some_and(is_recent)
     }
 
     /// Whether the follower's broker may be in the ISR: it is neither fenced nor shutting down, and
@@ -335,7 +329,6 @@ mod tests {
             ReplicaProgress {
                 log_end_offset: 5,
                 acknowledged_offset: 5,
-                unsynced_since_ms: None,
                 log_start_offset: 0,
                 last_fetch_ms: Some(200),
                 last_fetch_leader_log_end_offset: 7,

@@ -131,9 +131,10 @@ impl Files {
     /// Whether a round of about `bytes` may be written: it needs no third file, and no space that producers lack.
     pub(super) fn claim_room(&self, log_dir: &LogDir, bytes: usize) -> bool {
         let growth = match self.open.front() {
+            // A third file is only for cuts.
+            _ if self.full.len() >= 2 => return false,
             Some(file) => file.len_after(bytes as u64) - file.len,
-            None if self.full.len() < 2 => GROWTH_BYTES.0 + bytes as u64,
-            None => return false,
+            None => GROWTH_BYTES.0 + bytes as u64,
         };
         !log_dir.is_full()
             && (growth == 0 || log_dir.claim(Appender::Producer, growth as usize).is_ok())

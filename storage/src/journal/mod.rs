@@ -29,7 +29,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use files::Files;
-pub(crate) use format::{BatchId, Place, Tail};
+pub(crate) use format::{BatchId, CacheTag, Place, Tail};
 use format::{Contents, Entry};
 use highwater_host::clock;
 use parking_lot::Mutex;
@@ -208,7 +208,8 @@ impl Journal {
         written.inspect_err(|error| log_dir.note_error(error))
     }
 
-    fn note_sync_time(&self, log_dir: &LogDir, time: Duration) {
+    /// Notes how long a sync took for which a log has waited.
+    pub(crate) fn note_sync_time(&self, log_dir: &LogDir, time: Duration) {
         if let Some(time) = self.slowness.lock().on_sync(time) {
             tracing::warn!(
                 log_dir = %log_dir.path().display(), sync_ms = time.as_millis(),

@@ -25,6 +25,7 @@ fn tail(offsets: std::ops::Range<i64>, value: &[u8]) -> Tail {
         topic_id: TopicId(Uuid::from_u128(9)),
         place: Place {
             segment_base_offset: 0,
+            cache_tag: super::CacheTag::of(Some("boot")),
             position: offsets.start as u32 * previous.size_in_bytes() as u32,
             previous: BatchId::of(&previous),
         },

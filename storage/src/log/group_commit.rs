@@ -10,9 +10,11 @@
 
 use std::sync::atomic::Ordering::SeqCst;
 
+use highwater_host::clock;
+
 use super::Log;
 use crate::errors::StorageError;
-use crate::journal::{BatchId, Place};
+use crate::journal::{BatchId, CacheTag, Place};
 
 /// Where the part of a log ends that this process has made durable. The journal can go on from there.
 #[derive(Debug, Clone, Copy, Default)]
@@ -68,20 +70,23 @@ impl Log {
         let writer = self.writer.lock();
         let (segments, end_offset) = (self.segments.load_full(), self.log_end_offset());
         let (active, synced) = (self.active_segment()?, *self.synced_place.lock());
-        let end = (writer.last_batch.filter(|_| active.size() > 0)).map(|last| Place {
+        let (last_batch, position) = (writer.last_batch, active.size());
+        drop((writer, call));
+        let end = last_batch.filter(|_| position > 0).map(|last| Place {
             segment_base_offset: active.base_offset(),
-            position: active.size(),
+            cache_tag: CacheTag::of(active.cache_id()),
+            position,
             previous: BatchId::of(&last),
         });
-        drop((writer, call));
         let known = synced.place.map(|place| place.segment_base_offset);
         let recovery_point = self.recovery_point();
         let from = self.first_unsynced_offset().max(known.unwrap_or(0));
         for segment in &segments.as_slice()[segments.index_for(from)..] {
             // The watchdog sees each sync by itself, since a slow disk is no hung one.
             let _call = self.begin_call();
-            let synced = self.location().log_dir.disk().sync_batches(segment);
-            self.on_synced(&segment.path(), synced)?;
+            let (log_dir, began) = (&self.location().log_dir, clock::now());
+            self.on_synced(&segment.path(), log_dir.disk().sync_batches(segment))?;
+            log_dir.journal.note_sync_time(log_dir, began.elapsed());
         }
         // Syncing a file does not make its name durable.
         if active.base_offset() >= recovery_point && known != Some(active.base_offset()) {

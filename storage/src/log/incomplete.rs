@@ -3,16 +3,22 @@
 //! The controller must not take such a log for the longest one. The start that finds the loss also removes the evidence,
 //! so the file tells the later ones, until the partition has a leader again.
 
-use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use super::Log;
-use super::listing::{INCOMPLETE, remove};
+use super::listing::{INCOMPLETE, Listing, remove};
+use super::open::OpenLog;
 use crate::checkpoint::{Durability, write_atomically};
 use crate::errors::StorageError;
 
-pub(super) fn mark_as_incomplete(dir: &Path) -> Result<(), StorageError> {
-    write_atomically(dir, INCOMPLETE, &[], Durability::Synced)
+impl OpenLog {
+    pub(super) fn mark_as_incomplete(&self, listing: &mut Listing) -> Result<(), StorageError> {
+        if !listing.is_incomplete && !self.is_metadata() {
+            write_atomically(&self.dir, INCOMPLETE, &[], Durability::Synced)?;
+            listing.is_incomplete = true;
+        }
+        Ok(())
+    }
 }
 
 impl Log {

@@ -1,8 +1,8 @@
 //! Putting the tails that the [journal](crate::journal) has back into the segments, before log recovery.
 //!
-//! A replay only fills in what a crash has taken. It writes a batch if the segment has the batch before it, and no valid
-//! batch in its place. So it can be interrupted and repeated, and leaves alone what an operator, or a broker that knows
-//! no journal, has put there since.
+//! A replay only fills in what a crash has taken. It writes a batch if the segment has the batch before it, and no other
+//! batch in its place. Only a power cut shortens a file, so without one no file grows. A replay can therefore be
+//! interrupted and repeated, and leaves alone what an operator, or a broker that knows no journal, has done since.
 
 use std::fs::File;
 use std::io::{self, IoSlice};
@@ -14,7 +14,7 @@ use highwater_host::fs;
 use super::open::OpenLog;
 use crate::checkpoint::read_partition_metadata;
 use crate::errors::{StorageError, if_found};
-use crate::journal::{BatchId, Tail};
+use crate::journal::{BatchId, CacheTag, Tail};
 use crate::mapped_file::MappedFile;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, Batches, verify_crc};
 use crate::segment::{LOG_SUFFIX, file_name};
@@ -63,6 +63,8 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail]) -> io::Result<usize> {
     // The page cache may show bytes whose writeback has failed.
     segment.read_from_disk_again(tails[0].place.position.into())?;
     let (file, mut written) = (segment.file()?, 0);
+    let (cache_id, file_len) = (fs::cache_id(&file), file.metadata()?.len());
+    let cache_tag = CacheTag::of(cache_id.as_deref());
     for tail in tails {
         let start = u64::from(tail.place.position);
         let before = start.saturating_sub(tail.place.previous.size.into());
@@ -71,9 +73,11 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail]) -> io::Result<usize> {
         }
         let mut position = start;
         for batch in Batches::new(&tail.batches) {
-            let (_, batch) = batch.map_err(io::Error::other)?;
+            let (header, batch) = batch.map_err(io::Error::other)?;
             if read_at(&file, position, batch.len())?.as_deref() != Some(batch) {
-                if has_valid_batch_at(&file, position)? {
+                let was_truncated = position + batch.len() as u64 > file_len
+                    && tail.place.cache_tag.has_lasted_until(cache_tag);
+                if was_truncated || has_other_batch_at(&file, position, &header)? {
                     break;
                 }
                 verify_crc(batch).map_err(io::Error::other)?;
@@ -104,11 +108,16 @@ fn header_at(file: &File, position: u64) -> io::Result<Option<BatchHeader>> {
     Ok(bytes.and_then(|bytes| BatchHeader::parse(&bytes).ok()))
 }
 
-fn has_valid_batch_at(file: &File, position: u64) -> io::Result<bool> {
+/// Whether the file has a valid batch at `position` that is not the `journaled` one. That one may pass for valid with a
+/// torn offset, which its checksum does not cover.
+fn has_other_batch_at(file: &File, position: u64, journaled: &BatchHeader) -> io::Result<bool> {
     let Some(header) = header_at(file, position)? else {
         return Ok(false);
     };
-    if position + header.size_in_bytes() as u64 > file.metadata()?.len() {
+    let identity = |it: &BatchHeader| (it.crc, it.partition_leader_epoch);
+    if identity(&header) == identity(journaled)
+        || position + header.size_in_bytes() as u64 > file.metadata()?.len()
+    {
         return Ok(false);
     }
     let batch = read_at(file, position, header.size_in_bytes())?;

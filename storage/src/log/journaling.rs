@@ -106,10 +106,11 @@ fn write_round(log_dir: &LogDir, mut round: Vec<CopiedTail<'_>>, outcomes: &mut 
 }
 
 impl Log {
-    /// Whether [`flush_owed_together`] would take the log's tail now, if the journal has room.
+    /// Whether [`flush_owed_together`] would leave no flush owed now, if the journal has room.
     pub fn fits_journal(&self) -> bool {
         let (place, segments) = (self.synced_place.lock().place, self.segments.load());
         (place.zip(segments.active())).is_some_and(|(place, active)| tail_bytes(place, active) > 0)
+            || !self.is_flush_owed()
     }
 
     /// The release that the journal of the log's directory needs, if nobody has taken that on yet.

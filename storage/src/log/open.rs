@@ -26,7 +26,6 @@ use super::epoch_check::EpochCheck;
 use super::evicted_producers::load_evicted_files;
 use super::holes::{extents, remember_holes};
 use super::idle::Idleness;
-use super::incomplete::mark_as_incomplete;
 use super::journal_replay::replay;
 use super::listing::{Listing, remove};
 use super::producer_recovery::recover_producers;
@@ -93,7 +92,8 @@ impl OpenLog {
             Some(mark) => Trust::NothingFrom(self.recovery_point.max(mark.offset() - 1)),
             None => Trust::NothingFrom(self.recovery_point),
         };
-        let (mut segments, mut tail) = self.recover_segments(&dir, &listing, segments, trust)?;
+        let (mut segments, mut tail) =
+            self.recover_segments(&dir, &mut listing, segments, trust)?;
         self.look_for_lost_end(&mut listing, tail.next_offset, synced_below)?;
         let least_end_offset = self.recovery_point.max(self.log_start_offset.unwrap_or(0));
         mark.take_if(|mark| tail.next_offset < mark.offset().max(least_end_offset));
@@ -122,7 +122,7 @@ impl OpenLog {
             listing.logs.retain(|at| !stand_ins.contains_key(at));
             let all = self.open_segments(&dir, &listing)?;
             (segments, tail) =
-                self.recover_segments(&dir, &listing, all, Trust::NothingFrom(offset))?;
+                self.recover_segments(&dir, &mut listing, all, Trust::NothingFrom(offset))?;
             self.look_for_lost_end(&mut listing, tail.next_offset, synced_below)?;
             self.log_dir
                 .recovery_points
@@ -232,9 +232,8 @@ impl OpenLog {
     ) -> Result<(), StorageError> {
         let (journal, name) = (&self.log_dir.journal, &self.topic_partition);
         let is_short = end_offset.max(self.log_start_offset.unwrap_or(0)) < synced_below;
-        if (is_short || journal.was_damaged()) && !listing.is_incomplete && !self.is_metadata() {
-            mark_as_incomplete(&self.dir)?;
-            listing.is_incomplete = true;
+        if is_short || journal.was_damaged() {
+            self.mark_as_incomplete(listing)?;
         }
         if is_short {
             journal.cut(&self.log_dir, std::slice::from_ref(name), end_offset)?;
@@ -299,7 +298,7 @@ impl OpenLog {
     fn recover_segments(
         &self,
         dir: &Arc<Path>,
-        listing: &Listing,
+        listing: &mut Listing,
         mut segments: Vec<Segment>,
         trust: Trust,
     ) -> Result<(Vec<Segment>, Tail), StorageError> {
@@ -315,7 +314,7 @@ impl OpenLog {
         while let Some(mut segment) = later.pop_front() {
             let is_active = later.is_empty();
             let mut truncate = |segment: &mut Segment, damage: &Damage| {
-                self.truncate_at(segment, damage, &mut later)
+                self.truncate_at(listing, segment, damage, &mut later)
             };
             let tail = recover_segment(&mut segment, trust, &mut truncate, interval, is_active)?;
             if let Some(next) = later.front()
@@ -393,6 +392,7 @@ impl OpenLog {
     /// Ends `segment` at the damage. The `later` segments leave the log too, unless they continue it without a gap.
     fn truncate_at(
         &self,
+        listing: &mut Listing,
         segment: &mut Segment,
         damage: &Damage,
         later: &mut VecDeque<Segment>,
@@ -418,6 +418,8 @@ impl OpenLog {
             return damage.drop_remainder(segment, self.recovery_point);
         }
         self.log_dir.note_lost_records(&self.topic_partition);
+        // Batches above the recovery point may have been synced too.
+        self.mark_as_incomplete(listing)?;
         damage.keep_remainder(segment)
     }
 

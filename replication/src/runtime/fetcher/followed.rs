@@ -443,12 +443,14 @@ impl Inner {
             partition.leave_throttle();
         }
         entry.synced_offset = partition.synced_offset_if_owing();
-        // A failed flush schedules its own retry.
-        if entry.synced_offset.is_some() && partition.flush_error().is_none() {
+        // A failed flush schedules its own retry. Until one succeeds, the replica lags.
+        let has_failed = partition.flush_error().is_some();
+        if entry.synced_offset.is_some() && !has_failed {
             partition.flush_soon();
         }
         entry.log_start_offset = partition.log_start_to_report();
-        let waits_for_flush = entry.synced_offset.is_some() && entry.followed.has_to_flush_first();
+        let waits_for_flush =
+            entry.synced_offset.is_some() && (has_failed || entry.followed.has_to_flush_first());
         let is_ready = !waits_for_flush && state.is_ready(now_ms) && !entry.is_in_slow_step;
         let is_held_back = || {
             is_throttled

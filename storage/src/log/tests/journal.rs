@@ -73,14 +73,20 @@ fn journal_files(root: &Path) -> Vec<PathBuf> {
     Vec::from_iter(paths.filter(|path| path.to_string_lossy().contains("/journal-")))
 }
 
-/// Leaves the first segment of `t-0` with so many batches of one digit.
+/// Changes the first segment of `t-0` as a power cut does, after which the file has another cache id.
+fn change_segment(root: &Path, change: impl FnOnce(&mut Vec<u8>)) {
+    let (path, copy) = (root.join(format!("t-0/{:020}.log", 0)), root.join("copy"));
+    let mut bytes = std::fs::read(&path).unwrap();
+    change(&mut bytes);
+    // The old file stays, so that no copy gets its inode.
+    std::fs::hard_link(&path, root.join(uuid::Uuid::new_v4().to_string())).unwrap();
+    std::fs::write(&copy, bytes).unwrap();
+    std::fs::rename(copy, path).unwrap();
+}
+
+/// Leaves that segment with so many batches of one digit.
 fn keep_batches(root: &Path, count: usize) {
-    let file = File::options()
-        .write(true)
-        .open(root.join(format!("t-0/{:020}.log", 0)));
-    file.unwrap()
-        .set_len((count * batch(0, 1).len()) as u64)
-        .unwrap();
+    change_segment(root, |bytes| bytes.truncate(count * batch(0, 1).len()));
 }
 
 /// Runs `work` on the log, and ends without a shutdown.
@@ -147,6 +153,45 @@ fn a_start_puts_back_what_the_segment_has_lost_as_often_as_it_takes() {
 }
 
 #[test]
+fn a_start_mends_a_batch_that_is_torn_at_any_byte() {
+    let size = batch(0, 1).len();
+    for torn in (1..size).flat_map(|at| [0..at, at..size]) {
+        let root = tempfile::tempdir().unwrap();
+        let (_disk, _entered) = enter_disk();
+        crash_after(root.path(), |_, log| _ = write(log, 0..4));
+        change_segment(root.path(), |bytes| bytes[2 * size..][torn].fill(0));
+        assert_eq!(values(&start(root.path()).1), [0, 1, 2, 3]);
+    }
+}
+
+#[test]
+fn damage_among_batches_that_their_own_segment_has_synced_leaves_the_log_incomplete() {
+    let size = batch(0, 1).len();
+    let is_incomplete_after = |change: &dyn Fn(&mut Vec<u8>)| {
+        let root = tempfile::tempdir().unwrap();
+        crash_after(root.path(), |_, log| {
+            (0..5).for_each(|value| append_all(log, value));
+            log.flush_owed().unwrap();
+        });
+        change_segment(root.path(), change);
+        start(root.path()).1.is_incomplete()
+    };
+    assert!(is_incomplete_after(&|bytes| bytes[2 * size - 1] ^= 1));
+    let tear_next = |bytes: &mut Vec<u8>| bytes.extend(&batch(5, 1)[..size / 2]);
+    assert!(!is_incomplete_after(&tear_next));
+}
+
+#[test]
+fn a_log_that_owes_nothing_needs_no_sync_of_its_own() {
+    let root = tempfile::tempdir().unwrap();
+    let (_logs, log) = start(root.path());
+    append_all(&log, 0);
+    assert!(!log.fits_journal());
+    log.flush_owed().unwrap();
+    assert!(log.fits_journal());
+}
+
+#[test]
 fn a_replay_brings_back_nothing_that_was_truncated_or_deleted() {
     let truncate = |_: &LogManager, log: &Arc<Log>| log.truncate_to(2).unwrap();
     let begin_anew = |_: &LogManager, log: &Arc<Log>| {
@@ -207,7 +252,8 @@ fn a_replay_leaves_alone_what_a_broker_without_a_journal_has_done() {
         );
         append_all(&create(logs, 0, 2), 0);
     };
-    let cases: [(fn(&LogManager, &Arc<Log>), &[i64]); 3] = [
+    let cases: [(fn(&LogManager, &Arc<Log>), &[i64]); 4] = [
+        (|_, log| log.truncate_to(2).unwrap(), &[0, 1]),
         (overwrite, &[0, 1, 7]),
         (truncate_and_stop, &[0, 1]),
         (replace_topic, &[0]),
@@ -325,6 +371,8 @@ fn a_log_that_cannot_be_opened_keeps_its_tails_and_holds_up_no_other() {
         write(&other, [value]);
         logs.run_flush(0, NOW_MS);
     }
+    other.truncate_to(2).unwrap();
+    assert_eq!(write(&other, 2..4), 0, "the third file takes only cuts");
     other.truncate_to(2).unwrap();
     drop((logs.close(1), logs, other));
     std::fs::remove_file(obstacle).unwrap();

@@ -287,3 +287,30 @@ async fn a_follower_keeps_fetching_while_it_syncs_and_counts_only_with_what_is_s
     drop(held);
     test_clock::until("all is committed", || pair.leading.high_watermark() == 5).await;
 }
+
+#[tokio::test]
+async fn a_follower_whose_flush_fails_stops_fetching_until_a_retry_succeeds() {
+    test_clock::step_by(Duration::from_millis(5));
+    let pair = Pair::new();
+    pair.elect(1, &[B1, B2]);
+    let shipped = highwater_storage::LogConfig::default;
+    pair.leading.partition.log().set_config(shipped());
+    pair.leading.append(3, Acks::All).expect("appended");
+    let leaders_log = pair.leading.partition.log();
+    test_clock::until("the leader has synced", || !leaders_log.is_flush_owed()).await;
+    let (disk, _entered) = pair.following.on_gated_disk(shipped());
+    let held = disk.gate.lock().await;
+    pair.follow(1);
+    let position = || pair.leader.position(&key_of(&pair.leading.partition));
+    let has_all = || position().is_some_and(|it| it.fetch_offset == 3);
+    test_clock::until("it has fetched on", has_all).await;
+    disk.refuses_dirs.store(true, Ordering::SeqCst);
+    drop(held);
+    let has_tried = |times| disk.syncs.load(Ordering::SeqCst) > times;
+    test_clock::until("it tries again", || has_tried(3)).await;
+    pair.leading.append(2, Acks::Leader).expect("appended");
+    test_clock::until("it goes on trying", || has_tried(6)).await;
+    assert!(position().is_none_or(|it| it.fetch_offset == 3));
+    disk.refuses_dirs.store(false, Ordering::SeqCst);
+    test_clock::until("all is committed", || pair.leading.high_watermark() == 5).await;
+}

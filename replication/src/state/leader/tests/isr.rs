@@ -414,17 +414,19 @@ fn a_follower_joins_and_commits_only_with_what_it_has_synced() {
 }
 
 #[test]
-fn a_follower_that_fetches_stays_in_the_isr_while_its_slow_syncs_end() {
+fn a_follower_that_has_yet_to_sync_stays_in_the_isr_as_long_as_it_fetches() {
     let mut leading = Leading::new(&[B1, B2], 1, offsets(0, 0));
-    let mut is_removed_after = |synced_offset| {
-        leading.append(10);
+    leading.append(10);
+    leading.synced_offset = Some(0);
+    let mut is_removed = |fetches| {
         leading.now_ms += LAG_MAX_MS * 2 / 3;
-        leading.synced_offset = Some(synced_offset);
-        leading.fetch_as(B2, leading.log.log_end_offset, 20);
+        if fetches {
+            leading.fetch_as(B2, 10, 20);
+        }
         let log = leading.log;
         let effects = with_moment!(leading, |moment| leading.state.on_lag_check(log, &moment));
         effects.proposal.is_some()
     };
-    let removals = [0, 0, 10, 10, 20, 20, 20].map(&mut is_removed_after);
-    assert_eq!(removals, [false, false, false, false, false, false, true]);
+    let removals = [true, true, true, true, false, false].map(&mut is_removed);
+    assert_eq!(removals, [false, false, false, false, false, true]);
 }

@@ -11,8 +11,7 @@ use compat_tests::process::eventually;
 use crate::support::{reassign, sizes_on_disk};
 
 const TOPIC: &str = "compared";
-const TWO_FLUSHED_COPIES: &[(&str, &str)] =
-    &[("min.insync.replicas", "2"), ("flush.messages", "1")];
+const TWO_FLUSHED_COPIES: &[(&str, &str)] = &[("min.insync.replicas", "2")];
 const ONE_COPY_IS_ENOUGH: &[(&str, &str)] = &[
     ("min.insync.replicas", "1"),
     ("unclean.leader.election.enable", "true"),

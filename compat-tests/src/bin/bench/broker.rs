@@ -17,7 +17,7 @@ use kafka_protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest};
 use rustix::process::Signal;
 
 use crate::floor::Floor;
-use crate::load::Topic;
+use crate::load::{Acks, Topic};
 use crate::process::Used;
 use crate::product::{Product, Warmth};
 
@@ -323,7 +323,8 @@ impl Bench {
             .join(format!("{}-{partition}", topic.name)))
     }
 
-    /// Creates a topic with a replica on each broker, and waits until it is served.
+    /// Creates a topic with a replica on each broker, and waits until it is served. It is written with `acks=1` on a
+    /// single broker, and with `acks=all` on three.
     pub(crate) fn create_topic(
         &mut self,
         partitions: usize,
@@ -338,9 +339,13 @@ impl Bench {
                 .tls_address
                 .map_or_else(|| self.addresses.clone(), |tls| vec![tls]),
             is_by_tls: self.tls_address.is_some(),
+            acks: match self.addresses.len() {
+                1 => Acks::Leader,
+                _ => Acks::All,
+            },
         };
         if let Nodes::Floor(floor) = &self.nodes {
-            floor.create_topic(&topic, config.contains(&SYNC_EACH_BATCH))?;
+            floor.create_topic(&topic)?;
             return Ok(topic);
         }
         if let Nodes::Three(cluster) = &self.nodes {

@@ -22,8 +22,6 @@ use crate::load::Topic;
 
 /// The one file of records in a partition's folder.
 const RECORDS_FILE: &str = "records";
-/// A partition with this file is synced before each answer.
-const SYNCED_FILE: &str = "synced";
 
 fn partition_dir(dir: &Path, topic: &str, partition: usize) -> PathBuf {
     dir.join(format!("{topic}-{partition}"))
@@ -77,13 +75,10 @@ impl Floor {
         partition_dir(self.0[0].dir.path(), &topic.name, partition)
     }
 
-    pub(crate) fn create_topic(&self, topic: &Topic, is_synced: bool) -> Result<()> {
+    pub(crate) fn create_topic(&self, topic: &Topic) -> Result<()> {
         for dir in self.0.iter().flat_map(|node| node.dirs(topic)) {
             fs::create_dir(&dir)?;
             fs::write(dir.join(RECORDS_FILE), [])?;
-            if is_synced {
-                fs::write(dir.join(SYNCED_FILE), [])?;
-            }
         }
         Ok(())
     }

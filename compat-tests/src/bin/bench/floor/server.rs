@@ -1,7 +1,8 @@
 //! The floor's server: a blocking thread for each connection, and no index, lock or state that connections share.
 //!
-//! For produce it reads each frame, checks the batch's CRC and appends it to a file; the kernel writes back when it
-//! likes. For fetch it sends the file's bytes by `sendfile`, with the kernel's own read-ahead.
+//! For produce it reads each frame, checks the batch's CRC and appends it to a file. With `acks=all` it syncs the
+//! file, and otherwise the kernel writes back when it likes. For fetch it sends the file's bytes by `sendfile`, with
+//! the kernel's own read-ahead.
 //!
 //! With several nodes, it also passes the bytes of each read on to the others, which do the same work, and it answers
 //! when they have. That is one round trip, where Kafka's followers need two fetches to learn the high watermark.
@@ -21,7 +22,8 @@ use kafka_protocol::messages::ApiKey;
 use rustix::net::SendFlags;
 
 use super::bootstrap::{self, FETCH_VERSION, PRODUCE_VERSION};
-use super::{Addresses, RECORDS_FILE, SYNCED_FILE, partition_dir};
+use super::{Addresses, RECORDS_FILE, partition_dir};
+use crate::load::Acks;
 use crate::load::produce::STORED_BATCH_BYTES;
 
 /// The most that one read takes, so that the bytes are still in the CPU's cache when they are checked and written.
@@ -83,6 +85,7 @@ fn accept(listener: &TcpListener, role: &Role) {
 
 struct Partition {
     file: File,
+    /// Whether its last request had `acks=all`.
     is_synced: bool,
     /// Counts this connection's batches. Only a partition that one connection has filled is ever fetched.
     next_offset: i64,
@@ -150,7 +153,7 @@ impl Connection<'_> {
                         .read(true)
                         .append(true)
                         .open(dir.join(RECORDS_FILE))?,
-                    is_synced: dir.join(SYNCED_FILE).exists(),
+                    is_synced: false,
                     next_offset: 0,
                     unwritten: Vec::new(),
                 })
@@ -177,8 +180,11 @@ impl Connection<'_> {
 
     /// Takes a ProduceRequest v9 for one topic, which ends at `frame_end` in the read buffer.
     fn produce(&mut self, id: i32, mut request: &[u8], frame_end: usize) -> Result<()> {
-        // No transactional id, acks, timeout, one topic.
-        split_off(&mut request, 1 + 2 + 4 + 1)?;
+        // No transactional id.
+        split_off(&mut request, 1)?;
+        let acks = request.try_get_i16()?;
+        // Timeout, one topic.
+        split_off(&mut request, 4 + 1)?;
         let topic = compact_bytes(&mut request)?;
         let count = compact_length(&mut request)?;
         let reply = &mut self.replies;
@@ -202,6 +208,7 @@ impl Connection<'_> {
             split_off(&mut request, 1)?;
             let partition = self.partition(topic, index)?;
             let offset = partition.next_offset + partition.unwritten.len() as i64;
+            partition.is_synced = acks == Acks::All as i16;
             partition.unwritten.push(end - batch.len()..end);
 
             let reply = &mut self.replies;

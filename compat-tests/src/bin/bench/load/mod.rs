@@ -19,5 +19,5 @@ pub(crate) mod transactional;
 mod window;
 
 pub(crate) use samples::{PERCENTILES, Samples};
-pub(crate) use topic::Topic;
+pub(crate) use topic::{Acks, Topic};
 pub(crate) use window::{Length, LoadThread, Measured, join, run_window};

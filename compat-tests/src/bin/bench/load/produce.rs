@@ -11,21 +11,21 @@ use kafka_protocol::messages::ProduceRequest;
 
 use super::samples::Samples;
 use super::socket::Socket;
-use super::topic::Topic;
+use super::topic::{Acks, Topic};
 use super::window::{LoadThread, Window, join};
 
 const VERSION: i16 = 9;
 /// The batches of [`fill`] that are fetched or recovered.
 pub(crate) const STORED_BATCH_BYTES: usize = 64 << 10;
 
-/// A frame that appends `batch` with acks=all.
+/// A frame that appends `batch`.
 pub(crate) fn frame(topic: &Topic, partition: usize, batch: Bytes) -> Result<Bytes> {
     numbered_frame(topic, partition, batch, 0)
 }
 
 fn numbered_frame(topic: &Topic, partition: usize, batch: Bytes, id: usize) -> Result<Bytes> {
     let request = produce_request(&topic.name, vec![(partition as i32, batch)]);
-    encode_frame(VERSION, id as i32, &request)
+    encode_frame(VERSION, id as i32, &request.with_acks(topic.acks as i16))
 }
 
 /// Sends a [`frame`] and gives the reply, which has no error.
@@ -156,6 +156,8 @@ pub(crate) struct ProduceLoad {
     pub(crate) partitions: usize,
     /// Whether the topic has `flush.messages=1`.
     pub(crate) is_synced: bool,
+    /// In place of what is usual for the number of brokers.
+    pub(crate) acks: Option<Acks>,
 }
 
 impl ProduceLoad {
@@ -166,12 +168,20 @@ impl ProduceLoad {
             in_flight,
             partitions: connections,
             is_synced: false,
+            acks: None,
         }
     }
 
     pub(crate) const fn synced(self) -> Self {
         Self {
             is_synced: true,
+            ..self.with_acks(Acks::All)
+        }
+    }
+
+    pub(crate) const fn with_acks(self, acks: Acks) -> Self {
+        Self {
+            acks: Some(acks),
             ..self
         }
     }

@@ -11,8 +11,8 @@ use crate::broker::Setup::{
 };
 use crate::goal::Base::{self, Floor, Kafka, Unit};
 use crate::goal::{at_least, at_most};
-use crate::load::PERCENTILES;
 use crate::load::produce::ProduceLoad;
+use crate::load::{Acks, PERCENTILES};
 use crate::workload::{RateSearch, Workload, with, workload};
 use crate::workloads::groups::{self, Interval};
 use crate::workloads::real_clients::{self, CODECS, Client};
@@ -68,7 +68,13 @@ pub(crate) fn all() -> Vec<Workload> {
 
 fn one_broker() -> Vec<Workload> {
     // Small requests come first, since they warm a JVM soonest.
-    let parts = [small_batches(), synced_batches(), bulk(), fetches()];
+    let parts = [
+        small_batches(),
+        acks_all(),
+        synced_batches(),
+        bulk(),
+        fetches(),
+    ];
     let with_floor = parts.into_iter().flatten();
     let mut all: Vec<_> = with_floor.map(|w| w.floor().in_little_memory()).collect();
     all.push(
@@ -98,6 +104,25 @@ fn small_batches() -> Vec<Workload> {
             .goal(at_least("requests", 10.0, Kafka))
             .goal(at_most("broker CPU", 0.08, Kafka)),
         produce("produce-1k-6-partitions", to_all).goal(at_least("requests", 0.5, Floor)),
+    ]
+}
+
+/// Highwater and the floor wait for the disk, and Apache Kafka does not.
+fn acks_all() -> Vec<Workload> {
+    let produce = |name, load: ProduceLoad| {
+        with(
+            name,
+            Shared,
+            produce::closed_loop,
+            load.with_acks(Acks::All),
+        )
+        .seconds(5.0)
+    };
+    vec![
+        produce("acks-all-1k-one", ProduceLoad::new(1 << 10, 1, 1))
+            .goal(at_most("p50", 1.0, Floor)),
+        produce("acks-all-1k", SMALL).goal(at_least("requests", 1.0, Kafka)),
+        produce("acks-all-64k", LARGE).goal(at_least("throughput", 0.8, Floor)),
     ]
 }
 
@@ -273,7 +298,6 @@ fn paced_tls() -> Workload {
 }
 
 fn three_brokers() -> Vec<Workload> {
-    const UNSYNCED: &str = "cluster-produce-1k";
     let produce = |name, load| with(name, SharedCluster, produce::closed_loop, load).floor();
     let paced = |name, times| Workload {
         rate_search: Some(OPEN_LOOP_SEARCH),
@@ -281,15 +305,22 @@ fn three_brokers() -> Vec<Workload> {
     };
     vec![
         produce("cluster-produce-1k-one", ProduceLoad::new(1 << 10, 1, 1)),
-        produce(UNSYNCED, SMALL)
+        produce("cluster-produce-1k", SMALL)
             .goal(at_least("requests", 12.0, Kafka))
             .in_little_memory(),
         produce("cluster-fsync-1k", SMALL.synced())
             .seconds(5.0)
             .goal(at_least("requests", 8.0, Kafka))
-            .goal(at_least("requests", 0.4, Base::Workload(UNSYNCED)))
             .in_little_memory(),
+        // The floor would wait for its followers.
+        with(
+            "cluster-acks-1-1k",
+            SharedCluster,
+            produce::closed_loop,
+            SMALL.with_acks(Acks::Leader),
+        ),
         produce("cluster-produce-64k", LARGE)
+            .goal(at_least("throughput", 0.6, Floor))
             .goal(at_most("broker CPU", 1.25, Floor))
             .in_little_memory(),
         produce(

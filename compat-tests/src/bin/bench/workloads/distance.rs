@@ -13,7 +13,7 @@ use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, BrokerId};
 use super::produce::warm;
 use crate::broker::{Bench, create, wait_until};
 use crate::load::produce::{ProduceLoad, STORED_BATCH_BYTES, fill};
-use crate::load::{LoadThread, Samples, Topic, paced, run_window};
+use crate::load::{Acks, LoadThread, Samples, Topic, paced, run_window};
 use crate::page_cache;
 use crate::report::{Figure, figure};
 use crate::settings::Settings;
@@ -101,6 +101,7 @@ fn filled_on_first_broker(bench: &mut Bench, name: &str, bytes: usize) -> Result
         partitions: ON_FIRST_BROKER.len(),
         leaders: vec![bench.addresses[0]],
         is_by_tls: false,
+        acks: Acks::Leader,
     };
     let config = [("min.insync.replicas", "1")];
     (bench.cluster()?).create_topic(name, &ON_FIRST_BROKER, &config);

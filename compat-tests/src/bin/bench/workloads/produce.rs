@@ -100,7 +100,11 @@ pub(crate) fn beside(
 
 fn topic_for(bench: &mut Bench, load: ProduceLoad) -> Result<Topic> {
     let config = load.is_synced.then_some(SYNC_EACH_BATCH);
-    bench.create_topic(load.partitions, config.as_slice())
+    let topic = bench.create_topic(load.partitions, config.as_slice())?;
+    Ok(Topic {
+        acks: load.acks.unwrap_or(topic.acks),
+        ..topic
+    })
 }
 
 pub(super) fn warm(bench: &mut Bench, settings: &Settings, load: ProduceLoad) -> Result<()> {

@@ -11,7 +11,7 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity}
 use serde_json::json;
 
 use crate::broker::{Bench, wait_until};
-use crate::load::{LoadThread, Samples, Topic, run_window};
+use crate::load::{Acks, LoadThread, Samples, Topic, run_window};
 use crate::process::MIB;
 use crate::report::{Figure, figure};
 use crate::settings::Settings;
@@ -64,6 +64,7 @@ fn restart_without_registry(bench: &mut Bench) -> Result<Duration> {
         partitions: 1,
         leaders: bench.addresses.clone(),
         is_by_tls: false,
+        acks: Acks::Leader,
     };
     bench.start_again(&[topic])
 }

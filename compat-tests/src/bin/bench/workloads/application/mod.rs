@@ -8,11 +8,11 @@ use anyhow::Result;
 pub(crate) use search::LIMIT_MS;
 use search::Trial;
 
-use crate::broker::Bench;
+use crate::broker::{Bench, SYNC_EACH_BATCH};
 use crate::load::Measured;
 use crate::load::application::{Application, Library};
 use crate::page_cache;
-use crate::product::Warmth;
+use crate::product::{Product, Warmth};
 use crate::report::{Figure, figure};
 use crate::settings::Settings;
 use crate::warm_up::warm_up;
@@ -24,10 +24,27 @@ pub(crate) const P99: &str = "p99";
 pub(crate) const CPU: &str = "broker CPU";
 pub(crate) const HIGHEST_RATE: &str = "highest rate";
 
-const PARTITION_COUNT: usize = 100;
 /// In this time, the consumer joins its group and a Java client compiles its code.
 const OPENING: Duration = Duration::from_secs(5);
 pub(crate) const SEARCH_STEP: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Copy)]
+pub(crate) struct ApplicationLoad {
+    pub(crate) library: Library,
+    pub(crate) partitions: usize,
+    /// Whether Apache Kafka's topic has `flush.messages=1`, so that its records too survive a power cut.
+    pub(crate) is_synced: bool,
+}
+
+impl ApplicationLoad {
+    pub(crate) const fn of(library: Library) -> Self {
+        Self {
+            library,
+            partitions: 100,
+            is_synced: false,
+        }
+    }
+}
 
 /// A rate that was held, and what the brokers used for it.
 struct Held {
@@ -36,8 +53,12 @@ struct Held {
 }
 
 /// Measures at the rate of the settings, and then finds the highest rate of these brokers.
-pub(crate) fn run(bench: &mut Bench, settings: &Settings, library: Library) -> Result<Vec<Figure>> {
-    with_application(bench, settings, library, |bench, application| {
+pub(crate) fn run(
+    bench: &mut Bench,
+    settings: &Settings,
+    load: ApplicationLoad,
+) -> Result<Vec<Figure>> {
+    with_application(bench, settings, load, |bench, application| {
         let (trial, measured) = try_rate(bench, application, settings.rate, settings.measured)?;
         if trial.has_fallen_behind() {
             let doubt = format!("fell behind at {} records/s in a round", trial.rate);
@@ -45,7 +66,7 @@ pub(crate) fn run(bench: &mut Bench, settings: &Settings, library: Library) -> R
         }
         let records = measured.samples.latencies.count() as f64;
         let mut figures = vec![
-            figure(PARTITIONS, "count", settings.scaled(PARTITION_COUNT) as f64),
+            figure(PARTITIONS, "count", settings.scaled(load.partitions) as f64),
             figure(RATE, "records/s", f64::from(trial.rate)),
             figure(P50, "ms", trial.p50_ms),
             figure(P99, "ms", trial.p99_ms),
@@ -64,8 +85,12 @@ pub(crate) fn run(bench: &mut Bench, settings: &Settings, library: Library) -> R
 }
 
 /// Half of the highest rate of these brokers.
-pub(crate) fn half_rate(bench: &mut Bench, settings: &Settings, library: Library) -> Result<u32> {
-    with_application(bench, settings, library, |bench, application| {
+pub(crate) fn half_rate(
+    bench: &mut Bench,
+    settings: &Settings,
+    load: ApplicationLoad,
+) -> Result<u32> {
+    with_application(bench, settings, load, |bench, application| {
         let highest = find_highest(bench, settings, application)?;
         // This only chooses the rate. Each round has a warm-up of its own, which decides whether its figures count.
         bench.warmth = Warmth::default();
@@ -77,10 +102,12 @@ pub(crate) fn half_rate(bench: &mut Bench, settings: &Settings, library: Library
 fn with_application<T>(
     bench: &mut Bench,
     settings: &Settings,
-    library: Library,
+    load: ApplicationLoad,
     work: impl FnOnce(&mut Bench, &mut Application) -> Result<T>,
 ) -> Result<T> {
-    let topic = bench.create_topic(settings.scaled(PARTITION_COUNT), &[])?;
+    let library = load.library;
+    let config = (load.is_synced && bench.product() == Product::Kafka).then_some(SYNC_EACH_BATCH);
+    let topic = bench.create_topic(settings.scaled(load.partitions), config.as_slice())?;
     let mut application = Application::start(library, &topic)?;
     application.step(settings.rate, OPENING.min(settings.measured), &[])?;
     // Three JVMs are slower for a while after they were frozen, so each turn warms them again.

@@ -9,7 +9,7 @@
 # `unoptimised`, a suite tests the release build.
 
 parts=(library cluster security tools drill clients loads optimised memory simulation docker chart browser install python examples
-  portable foreign-targets)
+  power-cuts portable foreign-targets)
 
 # Filters of test names, which divide a test program among the gate and the parts.
 gate_cli=(stored_data:: recovery::)
@@ -17,6 +17,7 @@ gate_clients=(confluent ::librdkafka durability::{full_disk,members_go_on,topics
 drills=relay_drills::
 # What the suite cluster has beside replication and the quorum, and its real file systems.
 beside_replication=(full_disks:: schema_registry:: metrics:: mixed:: other_systems:: group_coordinator:: share_groups:: tools::)
+power_cuts=power_cuts::
 demonstrations=the_demonstrations_hold
 long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atomic} memory::
   schema_registry::{connections::stalled_uploads_and,topic::a_topic_that_exceeds_the_memory})
@@ -89,7 +90,7 @@ part_gate() {
   step "the suite raw" unoptimised "${suite[@]}" --test raw
   step "confluent-kafka and kafka-topics.sh" unoptimised "${suite[@]}" --test clients -- "${gate_clients[@]}" --skip=$drills
   step "replication on real brokers" unoptimised "${suite[@]}" --test cluster -- \
-    "${beside_replication[@]/#/--skip=}" "${long_loads[@]/#/--skip=}"
+    "${beside_replication[@]/#/--skip=}" "${long_loads[@]/#/--skip=}" --skip=$power_cuts
   step "the suite manual" unoptimised "${suite[@]}" --test manual -- --skip=$demonstrations
   step "every test has its part" .ci/check-parts
 }
@@ -137,7 +138,7 @@ part_optimised() {
   release_build
   local optimised=(again "users run the release build, where races end differently" "${suite[@]}") name
   step "confluent-kafka, its drills and kafka-topics.sh" "${optimised[@]}" --test clients -- "${gate_clients[@]}" $drills
-  step "the suite cluster" "${optimised[@]}" --test cluster -- "${long_loads[@]/#/--skip=}"
+  step "the suite cluster" "${optimised[@]}" --test cluster -- "${long_loads[@]/#/--skip=}" --skip=$power_cuts
   for name in raw manual security tools; do step "the suite $name" "${optimised[@]}" --test $name; done
 }
 
@@ -180,6 +181,11 @@ part_python() {
 part_examples() {
   release_build
   step "the helpers for Go, Java and Node.js" env HIGHWATER_BIN="${CARGO_TARGET_DIR:-target}/release/highwater" examples/check
+}
+
+part_power-cuts() {
+  debug_build
+  step "power cuts on ext4 and XFS" unoptimised "${suite[@]}" --test cluster -- $power_cuts
 }
 
 # The tests that reach files, maps, sockets and processes.

@@ -7,9 +7,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
 use tempfile::TempDir;
 
-use super::Cluster;
+use super::{Cluster, SmallDisk};
 use crate::cache::copy_folder;
 
 /// Files beside the partitions that say how far their logs can be trusted; they are as old as the logs.
@@ -28,6 +29,20 @@ pub struct DataCopy {
 }
 
 impl Cluster {
+    /// Cuts the power of all nodes at once. They are down afterwards, and their disks lack what was not written yet.
+    ///
+    /// # Errors
+    /// When a node does not run, or has no [`SmallDisk`] with ext4 or XFS.
+    pub fn cut_power(&mut self) -> Result<()> {
+        let nodes = self.shape.nodes();
+        // No node may see another one fail, or an error of its own disk.
+        (nodes.iter()).try_for_each(|&id| self.node(id)?.signal(Signal::STOP))?;
+        nodes.iter().try_for_each(|&id| self.pause(id))?;
+        (nodes.iter()).try_for_each(|&id| self.disk(id)?.shut_down())?;
+        nodes.iter().try_for_each(|&id| self.kill(id))?;
+        self.disks.values().try_for_each(SmallDisk::mount_again)
+    }
+
     /// Copies a node's partitions as their files are now, also while it runs.
     ///
     /// # Errors

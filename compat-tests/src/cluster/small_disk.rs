@@ -1,18 +1,26 @@
-//! A disk of a node's own that can be filled, and which only root may mount.
+//! A disk of a node's own that can be filled or lose power, and which only root may mount.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use rustix::fs::FallocateFlags;
+use tempfile::NamedTempFile;
+
+use crate::process::{PATIENCE, poll};
 
 /// Takes the rest of the space.
 const FILLER: &str = "filler";
 /// Makes the disk smaller.
 const BALLAST: &str = "ballast";
+/// `EXT4_IOC_SHUTDOWN`, which is also `XFS_IOC_GOINGDOWN`.
+const SHUT_DOWN: u32 = 0x8004_587d;
+/// The flag with which that writes neither data nor the file system's own journal.
+const NO_LOG_FLUSH: u32 = 2;
 
 /// What a small disk is formatted with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,6 +34,8 @@ pub enum FileSystem {
 #[derive(Debug)]
 pub struct SmallDisk {
     mounted_at: PathBuf,
+    /// The file behind the loop device. A tmpfs has none.
+    image: Option<NamedTempFile>,
 }
 
 impl SmallDisk {
@@ -55,20 +65,59 @@ impl SmallDisk {
             FileSystem::Ext4 => Some("mkfs.ext4"),
             FileSystem::Xfs => Some("mkfs.xfs"),
         };
-        // The loop device keeps the image when its name has gone.
-        let image = tempfile::NamedTempFile::new()?;
-        if let Some(format) = format {
+        let image = if let Some(format) = format {
+            // There it is removed with the cluster's folder, also if the tests are killed.
+            let image = NamedTempFile::new_in(at.parent().context("a folder has no parent")?)?;
             image.as_file().set_len(u64::from(mebibytes) << 20)?;
             run(Command::new(format).arg("-q").arg(image.path()))?;
             mount.args(["-o", "loop"]).arg(image.path());
+            Some(image)
         } else {
             let size = format!("size={mebibytes}m");
             mount.args(["-t", "tmpfs", "-o", &size, "highwater-small-disk"]);
-        }
+            None
+        };
         run(mount.arg(at)).context("cannot mount a small disk, which only root may")?;
         Ok(Self {
             mounted_at: at.to_owned(),
+            image,
         })
+    }
+
+    fn image(&self) -> Result<&Path> {
+        Ok(self.image.as_ref().context("a tmpfs has no image")?.path())
+    }
+
+    /// Stops the file system as a power cut would: what has not reached the image never will.
+    #[expect(unsafe_code)]
+    pub(super) fn shut_down(&self) -> Result<()> {
+        let folder = File::open(&self.mounted_at)?;
+        // If the disk were not mounted, the call would stop the file system of the machine itself.
+        let device = rustix::fs::fstat(&folder)?.st_dev;
+        let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
+        let backing =
+            fs::read_to_string(format!("/sys/dev/block/{major}:{minor}/loop/backing_file"))
+                .with_context(|| format!("{} is on no loop device", self.mounted_at.display()))?;
+        ensure!(
+            Path::new(backing.trim_end()) == self.image()?.canonicalize()?,
+            "{} is on another image, {backing}",
+            self.mounted_at.display()
+        );
+        let flags = NO_LOG_FLUSH;
+        // SAFETY: the call only reads the four bytes of `flags`.
+        let result = unsafe { libc::ioctl(folder.as_raw_fd(), SHUT_DOWN as _, &raw const flags) };
+        ensure!(result == 0, std::io::Error::last_os_error());
+        Ok(())
+    }
+
+    /// Unmounts the disk, which drops its page cache, and mounts what the image has.
+    pub(super) fn mount_again(&self) -> Result<()> {
+        let unmount = || run(Command::new("umount").arg(&self.mounted_at));
+        // A child that another test is starting has this process's descriptors for a moment.
+        poll(PATIENCE, || unmount().ok()).map_or_else(unmount, Ok)?;
+        run(Command::new("mount")
+            .args(["-o", "loop"])
+            .args([self.image()?, &self.mounted_at]))
     }
 
     /// Takes all but so many MiB of the free space.

@@ -33,6 +33,7 @@ mod memory;
 mod metrics;
 mod mixed;
 mod other_systems;
+mod power_cuts;
 mod producers;
 mod reassignments;
 mod rebalance;

@@ -30,6 +30,7 @@ pub struct DataCopy {
 
 impl Cluster {
     /// Cuts the power of all nodes at once. They are down afterwards, and their disks lack what was not written yet.
+    /// Call [`SmallDisk::use_private_mounts`] before the cluster starts.
     ///
     /// # Errors
     /// When a node does not run, or has no [`SmallDisk`] with ext4 or XFS.

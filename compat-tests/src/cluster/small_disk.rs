@@ -45,6 +45,23 @@ impl SmallDisk {
         fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0)
     }
 
+    /// Gives this thread, and what it starts from now on, a mount namespace of their own. A disk that loses power needs
+    /// that: the copy of its mount in any other program's new namespace would keep the stopped file system alive.
+    ///
+    /// # Errors
+    /// When this user may not mount, or the system is not Linux.
+    #[cfg_attr(target_os = "linux", expect(unsafe_code))]
+    pub fn use_private_mounts() -> Result<()> {
+        ensure!(cfg!(target_os = "linux"), "only Linux has mount namespaces");
+        #[cfg(target_os = "linux")]
+        {
+            // SAFETY: the call takes no pointer, and the descriptors stay shared with the other threads.
+            let result = unsafe { libc::unshare(libc::CLONE_NEWNS) };
+            ensure!(result == 0, std::io::Error::last_os_error());
+        }
+        run(Command::new("mount").args(["--make-rprivate", "/"]))
+    }
+
     /// Mounts a disk of so many MiB at an empty folder, which is made.
     ///
     /// # Errors

@@ -74,6 +74,7 @@ fn on_disks(options: ClusterOptions, file_system: FileSystem, test: impl Fn(&mut
     if !SmallDisk::may_be_mounted() && compat_tests::may_skip() {
         return compat_tests::report_skipped("only root may mount a small disk");
     }
+    SmallDisk::use_private_mounts().unwrap();
     for_highwater_cluster(&options.with_disks(file_system, DISK_MIB), test);
 }
 

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | round | file id (8), CRC-32C (4) and length (4) of the rest, number (8), number of the last synced round (8), entries |
 //! | entry | length (2) and bytes of the topic's name, partition (4), first offset (8), length of the batches (4) |
-//! | the rest of an entry with batches | topic id (16), base offset (8) and cache tag (4) of the segment, position (4), size, leader epoch and checksum of the previous batch (12), the batches |
+//! | the rest of an entry with batches | topic id (16), base offset of the segment (8), position (4), size, leader epoch and checksum of the previous batch (12), the batches |
 //!
 //! The file id is random, is in the file's name, and changes with each use. So neither an old round nor the bytes of a
 //! record can pass for a round.
@@ -44,26 +44,10 @@ impl BatchId {
     }
 }
 
-/// A checksum of a segment's [`cache_id`](highwater_host::fs::cache_id), or 0 if it has none.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct CacheTag(u32);
-
-impl CacheTag {
-    pub(crate) fn of(cache_id: Option<&str>) -> Self {
-        Self(cache_id.map_or(0, |id| crc32c::crc32c(id.as_bytes())))
-    }
-
-    /// Whether a file with the tag `now` is known to be the same, without a reboot or a new mount in between.
-    pub(crate) fn has_lasted_until(self, now: Self) -> bool {
-        self == now && self.0 != 0
-    }
-}
-
 /// The place in a log right behind a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) segment_base_offset: i64,
-    pub(crate) cache_tag: CacheTag,
     pub(crate) position: u32,
     pub(crate) previous: BatchId,
 }
@@ -137,7 +121,6 @@ pub(super) fn encode_round<'a>(
                 out.put_u32(tail.batches.len() as u32);
                 out.put_u128(tail.topic_id.0.as_u128());
                 out.put_i64(tail.place.segment_base_offset);
-                out.put_u32(tail.place.cache_tag.0);
                 out.put_u32(tail.place.position);
                 out.put_u32(previous.size);
                 out.put_i32(previous.epoch);
@@ -176,7 +159,6 @@ fn decode_entry(bytes: &mut Bytes) -> Option<(TopicPartition, Entry<Tail>)> {
         topic_id: TopicId(Uuid::from_u128(bytes.try_get_u128().ok()?)),
         place: Place {
             segment_base_offset: bytes.try_get_i64().ok()?,
-            cache_tag: CacheTag(bytes.try_get_u32().ok()?),
             position: bytes.try_get_u32().ok()?,
             previous: BatchId {
                 next_offset: offset,

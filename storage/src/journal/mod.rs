@@ -29,7 +29,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use files::Files;
-pub(crate) use format::{BatchId, CacheTag, Place, Tail};
+pub(crate) use format::{BatchId, Place, Tail};
 use format::{Contents, Entry};
 use highwater_host::clock;
 use parking_lot::Mutex;

@@ -25,7 +25,6 @@ fn tail(offsets: std::ops::Range<i64>, value: &[u8]) -> Tail {
         topic_id: TopicId(Uuid::from_u128(9)),
         place: Place {
             segment_base_offset: 0,
-            cache_tag: super::CacheTag::of(Some("boot")),
             position: offsets.start as u32 * previous.size_in_bytes() as u32,
             previous: BatchId::of(&previous),
         },
@@ -63,6 +62,33 @@ fn tails_are_read_as_written_and_in_the_order_of_their_rounds() {
     assert_eq!(contents.tails[&name()], [written]);
     let (older, newer) = (rounds(9, 1..3), rounds(7, 3..4));
     assert_eq!(read(&[(7, &newer), (9, &older)]), (vec![2, 3, 4], false));
+}
+
+/// Every later release has to replay a journal of this one.
+#[test]
+fn a_round_has_the_released_layout() {
+    let written = tail(4..5, b"v");
+    let (previous, size) = (&batch(3, b"v"), written.batches.len() as u32);
+    let fields: [&[u8]; 13] = [
+        &2u64.to_be_bytes(),
+        &1u64.to_be_bytes(),
+        &[0, 1, b't'],
+        &name().partition.to_be_bytes(),
+        &4i64.to_be_bytes(),
+        &size.to_be_bytes(),
+        &9u128.to_be_bytes(),
+        &0i64.to_be_bytes(),
+        &(4 * size).to_be_bytes(),
+        &size.to_be_bytes(),
+        &previous[12..16],
+        &previous[17..21],
+        &written.batches,
+    ];
+    let body = fields.concat();
+    let frame = [crc32c::crc32c(&body), body.len() as u32].map(u32::to_be_bytes);
+    let bytes = [&7u64.to_be_bytes(), frame.as_flattened(), &body].concat();
+    let contents = Contents::of(&[(7, bytes.into())]);
+    assert_eq!(contents.tails[&name()], [written]);
 }
 
 #[test]

@@ -74,6 +74,16 @@ impl Damage {
         Ok(remainder)
     }
 
+    /// Whether a sector from the damage on has only zeros, as when a power cut has taken a write and left a later one.
+    pub(super) fn has_unwritten_sector(&self, segment: &Segment) -> Result<bool, StorageError> {
+        const SECTOR_BYTES: usize = 512;
+        let bytes = segment.slice(self.position, segment.size())?;
+        let in_first = SECTOR_BYTES - self.position as usize % SECTOR_BYTES;
+        let (first, rest) = bytes.split_at(in_first.min(bytes.len()));
+        let mut sectors = [first].into_iter().chain(rest.chunks_exact(SECTOR_BYTES));
+        Ok(sectors.any(|sector| sector.iter().all(|byte| *byte == 0)))
+    }
+
     /// Truncates the segment at the damage and discards the bytes behind it, which must be a torn tail or zeros.
     pub(super) fn drop_remainder(
         &self,

@@ -14,7 +14,7 @@ use highwater_host::clock;
 
 use super::Log;
 use crate::errors::StorageError;
-use crate::journal::{BatchId, CacheTag, Place};
+use crate::journal::{BatchId, Place};
 
 /// Where the part of a log ends that this process has made durable. The journal can go on from there.
 #[derive(Debug, Clone, Copy, Default)]
@@ -74,7 +74,6 @@ impl Log {
         drop((writer, call));
         let end = last_batch.filter(|_| position > 0).map(|last| Place {
             segment_base_offset: active.base_offset(),
-            cache_tag: CacheTag::of(active.cache_id()),
             position,
             previous: BatchId::of(&last),
         });

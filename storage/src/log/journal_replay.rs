@@ -1,8 +1,8 @@
 //! Putting the tails that the [journal](crate::journal) has back into the segments, before log recovery.
 //!
 //! A replay only fills in what a crash has taken. It writes a batch if the segment has the batch before it, and no other
-//! batch in its place. Only a power cut shortens a file, so without one no file grows. A replay can therefore be
-//! interrupted and repeated, and leaves alone what an operator, or a broker that knows no journal, has done since.
+//! batch in its place. So it can be interrupted and repeated, and leaves alone what an operator, or a broker that knows
+//! no journal, has put there since. It runs on the same boot too: after a failed writeback, XFS even shortens the file.
 
 use std::fs::File;
 use std::io::{self, IoSlice};
@@ -14,7 +14,7 @@ use highwater_host::fs;
 use super::open::OpenLog;
 use crate::checkpoint::read_partition_metadata;
 use crate::errors::{StorageError, if_found};
-use crate::journal::{BatchId, CacheTag, Tail};
+use crate::journal::{BatchId, Tail};
 use crate::mapped_file::MappedFile;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, Batches, verify_crc};
 use crate::segment::{LOG_SUFFIX, file_name};
@@ -63,8 +63,6 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail]) -> io::Result<usize> {
     // The page cache may show bytes whose writeback has failed.
     segment.read_from_disk_again(tails[0].place.position.into())?;
     let (file, mut written) = (segment.file()?, 0);
-    let (cache_id, file_len) = (fs::cache_id(&file), file.metadata()?.len());
-    let cache_tag = CacheTag::of(cache_id.as_deref());
     for tail in tails {
         let start = u64::from(tail.place.position);
         let before = start.saturating_sub(tail.place.previous.size.into());
@@ -75,9 +73,7 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail]) -> io::Result<usize> {
         for batch in Batches::new(&tail.batches) {
             let (header, batch) = batch.map_err(io::Error::other)?;
             if read_at(&file, position, batch.len())?.as_deref() != Some(batch) {
-                let was_truncated = position + batch.len() as u64 > file_len
-                    && tail.place.cache_tag.has_lasted_until(cache_tag);
-                if was_truncated || has_other_batch_at(&file, position, &header)? {
+                if has_other_batch_at(&file, position, &header)? {
                     break;
                 }
                 verify_crc(batch).map_err(io::Error::other)?;

@@ -418,8 +418,10 @@ impl OpenLog {
             return damage.drop_remainder(segment, self.recovery_point);
         }
         self.log_dir.note_lost_records(&self.topic_partition);
-        // Batches above the recovery point may have been synced too.
-        self.mark_as_incomplete(listing)?;
+        // Batches above the recovery point may have been synced too, unless a power cut explains the damage.
+        if !damage.has_unwritten_sector(segment)? {
+            self.mark_as_incomplete(listing)?;
+        }
         damage.keep_remainder(segment)
     }
 

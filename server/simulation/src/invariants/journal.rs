@@ -35,7 +35,6 @@ pub(super) fn batches_of(dir: &Path, read: impl Fn(&Path) -> Option<Vec<u8>>) ->
                 continue;
             }
             let (topic_id, segment_base_offset) = (entries.get_u128(), entries.get_i64());
-            entries.advance(4);
             let mut position = entries.get_u32() as usize;
             entries.advance(12);
             let bytes = entries.split_to(len);

@@ -73,15 +73,12 @@ fn journal_files(root: &Path) -> Vec<PathBuf> {
     Vec::from_iter(paths.filter(|path| path.to_string_lossy().contains("/journal-")))
 }
 
-/// Changes the first segment of `t-0` as a power cut does, after which the file has another cache id.
+/// Changes the first segment of `t-0` in place.
 fn change_segment(root: &Path, change: impl FnOnce(&mut Vec<u8>)) {
-    let (path, copy) = (root.join(format!("t-0/{:020}.log", 0)), root.join("copy"));
+    let path = root.join(format!("t-0/{:020}.log", 0));
     let mut bytes = std::fs::read(&path).unwrap();
     change(&mut bytes);
-    // The old file stays, so that no copy gets its inode.
-    std::fs::hard_link(&path, root.join(uuid::Uuid::new_v4().to_string())).unwrap();
-    std::fs::write(&copy, bytes).unwrap();
-    std::fs::rename(copy, path).unwrap();
+    std::fs::write(path, bytes).unwrap();
 }
 
 /// Leaves that segment with so many batches of one digit.
@@ -170,7 +167,7 @@ fn damage_among_batches_that_their_own_segment_has_synced_leaves_the_log_incompl
     let is_incomplete_after = |change: &dyn Fn(&mut Vec<u8>)| {
         let root = tempfile::tempdir().unwrap();
         crash_after(root.path(), |_, log| {
-            (0..5).for_each(|value| append_all(log, value));
+            (0..50).for_each(|value| append_all(log, value));
             log.flush_owed().unwrap();
         });
         change_segment(root.path(), change);
@@ -179,6 +176,9 @@ fn damage_among_batches_that_their_own_segment_has_synced_leaves_the_log_incompl
     assert!(is_incomplete_after(&|bytes| bytes[2 * size - 1] ^= 1));
     let tear_next = |bytes: &mut Vec<u8>| bytes.extend(&batch(5, 1)[..size / 2]);
     assert!(!is_incomplete_after(&tear_next));
+    // A power cut can leave later writes, and lose earlier ones that nobody waited for.
+    assert!(!is_incomplete_after(&|bytes| bytes[1024..1536].fill(0)));
+    assert!(!is_incomplete_after(&|bytes| bytes[7 * size..512].fill(0)));
 }
 
 #[test]
@@ -252,8 +252,7 @@ fn a_replay_leaves_alone_what_a_broker_without_a_journal_has_done() {
         );
         append_all(&create(logs, 0, 2), 0);
     };
-    let cases: [(fn(&LogManager, &Arc<Log>), &[i64]); 4] = [
-        (|_, log| log.truncate_to(2).unwrap(), &[0, 1]),
+    let cases: [(fn(&LogManager, &Arc<Log>), &[i64]); 3] = [
         (overwrite, &[0, 1, 7]),
         (truncate_and_stop, &[0, 1]),
         (replace_topic, &[0]),

@@ -16,6 +16,10 @@ pub(crate) fn read_leader_epochs(partition_dir: &Path) -> Result<Vec<(i32, i64)>
     let Some(text) = read_text(&path)? else {
         return Ok(Vec::new());
     };
+    // The file is often written without a sync, and an offset that a power cut has shortened is still a number.
+    if !text.ends_with('\n') {
+        return Err(StorageError::corrupt(&path, "the last line is cut off"));
+    }
     counted_lines(&path, &text)?
         .into_iter()
         .map(|line| {
@@ -73,7 +77,7 @@ mod tests {
             read_leader_epochs(dir.path()).expect("read"),
             vec![(0, 0), (3, 17)]
         );
-        for text in ["", "0\n1\n", "0\n1\n3\n", "0\n1\n3 x\n"] {
+        for text in ["", "0\n1\n", "0\n1\n3\n", "0\n1\n3 x\n", "0\n1\n3 1"] {
             std::fs::write(&path, text).expect("written");
             assert!(read_leader_epochs(dir.path()).is_err(), "{text:?}");
         }

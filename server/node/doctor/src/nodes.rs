@@ -111,16 +111,12 @@ fn slow_syncs(reports: &[Report]) -> Option<Finding> {
         })
     });
     let slow = Some(listed(all)).filter(|slow| !slow.is_empty())?;
-    let sentences = vec![
-        (
-            Part::Subject,
-            format!("Each write with acks=all waits for a slow sync in {slow}."),
-        ),
-        (
-            Part::Remedy,
-            "Use a faster disk, or set log.flush.acks.all=false if a power cut may lose acknowledged records.".to_owned(),
-        ),
-    ];
+    // A remark has no remedy of its own.
+    let text = format!(
+        "Each write with acks=all waits for a slow sync in {slow}. If a power cut may lose acknowledged records, \
+         log.flush.acks.all=false ends the wait."
+    );
+    let sentences = vec![(Part::Subject, text)];
     let who = "all producers".to_owned();
     let (symptom, about) = (Symptom::WritesFail, About::default());
     let finding = Finding::of_parts(symptom, Cause::SlowSyncs, about, who, sentences);

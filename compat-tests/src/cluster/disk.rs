@@ -79,10 +79,25 @@ impl Cluster {
                 fs::copy(&path, target)?;
             }
         }
+        self.lose_journal(copy.node)?;
         remove_if_there(&data.join(".kafka_cleanshutdown"))
     }
 
-    /// Cuts a partition's last segment before the batch that holds `offset`.
+    /// Removes a node's journal, which would put back what a test takes from the segments.
+    ///
+    /// # Errors
+    /// When the node runs, or I/O errors.
+    pub fn lose_journal(&self, id: i32) -> Result<()> {
+        for entry in fs::read_dir(self.data_at_rest(id)?)? {
+            let entry = entry?;
+            if entry.file_name().to_string_lossy().starts_with("journal-") {
+                fs::remove_file(entry.path())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Cuts a partition's last segment before the batch that holds `offset`, and removes the journal.
     ///
     /// # Errors
     /// When the node runs, the last segment does not hold this offset, or I/O errors.
@@ -101,6 +116,7 @@ impl Cluster {
             .write(true)
             .open(last)?
             .set_len(u64::try_from(position)?)?;
+        self.lose_journal(id)?;
         remove_if_there(&data.join(".kafka_cleanshutdown"))
     }
 

@@ -143,6 +143,7 @@ fn crash_all(cluster: &mut Cluster, damaged: i32) {
     let bytes = fs::read(&segment).unwrap();
     let written = bytes.iter().rposition(|byte| *byte != 0).unwrap();
     fs::write(segment, &bytes[..written / 2]).unwrap();
+    cluster.lose_journal(damaged).unwrap();
 }
 
 #[test]

@@ -163,7 +163,9 @@ fn offsets(connection: &mut Connection, topic: &str) -> Vec<(i64, i64)> {
 
 #[test]
 fn damaged_logs_are_truncated_at_the_first_bad_byte_and_rebuilt() {
-    for_each_broker_with(&BrokerOptions::new(), |broker| {
+    // The journal would mend the segments.
+    let options = BrokerOptions::new().set("log.flush.acks.all", false);
+    for_each_broker_with(&options, |broker| {
         let records = batch(2).encode();
         for damage in DAMAGES {
             create_topic(broker, damage.name, 1);

@@ -67,6 +67,21 @@ const REPLICATED_PRODUCE: Cost = Cost {
     cpu: 33.0,
 };
 
+// Those are for topics that do not wait for the disk. A sync adds the wake-ups of its thread and of the disk, and its CPU
+// time depends on the disk.
+const SYNCED_PRODUCE: Cost = Cost {
+    allocations: 32.0,
+    wakeups: 12.0,
+    cpu: f64::INFINITY,
+    ..PRODUCE
+};
+const SYNCED_REPLICATED_PRODUCE: Cost = Cost {
+    allocations: 400.0,
+    wakeups: 48.0,
+    cpu: f64::INFINITY,
+    ..REPLICATED_PRODUCE
+};
+
 /// For batches of small JSON records without compression, of which the bare server reads no record.
 const JSON: Cost = Cost {
     allocations: JSON_ALLOCATIONS,
@@ -174,7 +189,7 @@ fn check_idle_partitions(address: &str) {
         })
     };
     let alone = medians();
-    wire::create_topic(address, "idle", IDLE_PARTITIONS, 3);
+    wire::create_topic(address, "idle", IDLE_PARTITIONS, 3, true);
     // The followers are at work on the new logs for a while.
     wire::produce(address, "idle", SMALL_BYTES);
     until_ok("idle partitions add little to a write", || {
@@ -211,14 +226,16 @@ fn check_idle_fetch(address: &str) {
 fn requests_stay_within_their_budgets() {
     allocations::leave_out_this_thread();
     let topics = [("small", SMALL_BYTES), ("large", LARGE_BYTES)];
-    let produce = |address: &str, replicas| {
-        topics.map(|(topic, bytes)| {
-            wire::create_topic(address, topic, 1, replicas);
+    let synced = [("synced-small", SMALL_BYTES), ("synced-large", LARGE_BYTES)];
+    let produce = |address: &str, replicas, is_synced| {
+        (if is_synced { synced } else { topics }).map(|(topic, bytes)| {
+            wire::create_topic(address, topic, 1, replicas, is_synced);
             wire::produce(address, topic, bytes)
         })
     };
     brokers::with(1, |address| {
-        check("produce", produce(address, 1), &PRODUCE);
+        check("produce", produce(address, 1, false), &PRODUCE);
+        check("synced produce", produce(address, 1, true), &SYNCED_PRODUCE);
         let fetches = topics.map(|(topic, bytes)| wire::fetch(address, topic, bytes));
         check("fetch", fetches, &FETCH);
         let json = |codec| {
@@ -234,8 +251,13 @@ fn requests_stay_within_their_budgets() {
     brokers::with(3, |address| {
         check(
             "replicated produce",
-            produce(address, 3),
+            produce(address, 3, false),
             &REPLICATED_PRODUCE,
+        );
+        check(
+            "synced replicated produce",
+            produce(address, 3, true),
+            &SYNCED_REPLICATED_PRODUCE,
         );
         check_idle_partitions(address);
         check_idle_fetch(address);

@@ -7,7 +7,9 @@ use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use highwater_storage::record_batch::{Compression, RecordBatchBuilder};
-use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
+use kafka_protocol::messages::create_topics_request::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
+};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
@@ -92,11 +94,21 @@ fn name(topic: &'static str) -> TopicName {
 }
 
 /// Broker 1 leads all partitions.
-pub(crate) fn create_topic(address: &str, topic: &'static str, partitions: i32, replicas: i32) {
+pub(crate) fn create_topic(
+    address: &str,
+    topic: &'static str,
+    partitions: i32,
+    replicas: i32,
+    is_synced: bool,
+) {
+    let setting = CreatableTopicConfig::default()
+        .with_name("highwater.flush.acks.all".into())
+        .with_value(Some(is_synced.to_string().into()));
     let assignment = CreatableReplicaAssignment::default()
         .with_broker_ids((1..=replicas).map(BrokerId).collect());
     let assignments = (0..partitions).map(|index| assignment.clone().with_partition_index(index));
     let topic = CreatableTopic::default()
+        .with_configs(vec![setting])
         .with_name(name(topic))
         .with_num_partitions(-1)
         .with_replication_factor(-1)

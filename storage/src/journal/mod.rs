@@ -48,6 +48,9 @@ pub(crate) trait Journaled: Send + Sync + std::fmt::Debug {
     fn sync_segments_below(&self, offset: i64) -> Result<(), StorageError>;
 }
 
+/// A log, and the offset at which its tails in the journal end.
+type LogWithTails = (Arc<dyn Journaled>, i64);
+
 /// A tail that waits for a round.
 pub(crate) trait Waiting {
     fn name(&self) -> &TopicPartition;
@@ -314,8 +317,8 @@ impl Journal {
         }
     }
 
-    /// The logs that have tails in the journal, each with the end of those. Fails if one of them is not open.
-    fn owners(&self, log_dir: &LogDir) -> Result<Vec<(Arc<dyn Journaled>, i64)>, StorageError> {
+    /// The logs that have tails in the journal. Fails if one of them is not open.
+    fn owners(&self, log_dir: &LogDir) -> Result<Vec<LogWithTails>, StorageError> {
         let mut owners = Vec::new();
         for (name, held) in &*self.logs.lock() {
             let log = match &held.owner {

@@ -29,7 +29,9 @@ fn update_modes_are_kafkas() {
     let mut kafkas = entries(include_str!("../update_modes.properties"));
     kafkas.remove("config.providers");
     // Highwater's own.
-    kafkas.extend(entries("log.dir.min.free.bytes=cluster-wide"));
+    kafkas.extend(entries(
+        "log.dir.min.free.bytes=cluster-wide\nlog.flush.acks.all=cluster-wide",
+    ));
     for key in keys::all() {
         let mode = kafkas.remove(key.name);
         assert_eq!(
@@ -49,7 +51,7 @@ fn every_supported_dynamic_key_is_accepted_and_changes_the_configuration() {
          log.preallocate=true\nunclean.leader.election.enable=true\nlog.cleaner.min.cleanable.ratio=0.1\n\
          max.connections.per.ip.overrides=127.0.0.1:5\nnum.replica.fetchers=2\nlog.segment.bytes=2000000\n\
          log.cleaner.dedupe.buffer.size=2000000\ntransaction.partition.verification.enable=false\n\
-         errors.deadletterqueue.auto.create.topics.enable=true",
+         errors.deadletterqueue.auto.create.topics.enable=true\nlog.flush.acks.all=false",
     );
     let (config, none) = (node(""), Entries::new());
     let apply = |all: &Entries, this: &Entries| config.apply(all, this);

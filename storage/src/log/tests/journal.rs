@@ -252,7 +252,8 @@ fn a_replay_leaves_alone_what_a_broker_without_a_journal_has_done() {
         );
         append_all(&create(logs, 0, 2), 0);
     };
-    let cases: [(fn(&LogManager, &Arc<Log>), &[i64]); 3] = [
+    type Work = fn(&LogManager, &Arc<Log>);
+    let cases: [(Work, &[i64]); 3] = [
         (overwrite, &[0, 1, 7]),
         (truncate_and_stop, &[0, 1]),
         (replace_topic, &[0]),

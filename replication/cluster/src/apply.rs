@@ -40,6 +40,10 @@ impl ClusterImage {
         epoch: i32,
     ) -> Result<(ClusterImage, ClusterDelta), ApplyError> {
         let mut next = self.clone();
+        (next.offset, next.epoch) = (last_offset, epoch);
+        if self.offset < 0 {
+            Arc::make_mut(&mut next.depositions).begin_at(last_offset);
+        }
         let mut delta = ClusterDelta::default();
         // Apache Kafka may write a topic's partitions in any order, as it does when it migrates
         // them from ZooKeeper. An image has no gaps between them.
@@ -56,8 +60,6 @@ impl ClusterImage {
                 sorted.into_iter().try_for_each(&mut apply)?;
             }
         }
-        next.offset = last_offset;
-        next.epoch = epoch;
         Ok((next, delta))
     }
 
@@ -386,12 +388,17 @@ impl ClusterImage {
         };
         let is_reassigned = record.replicas.is_some() || record.removing_replicas.is_some();
         let old = is_reassigned.then(|| partition.clone());
+        let leader = partition.leader;
         Arc::make_mut(partition).merge(record)?;
+        let deposed = leader.filter(|_| partition.leader != leader);
         if let Some(old) = old {
             let new = partition.clone();
             let loads = Arc::make_mut(&mut self.loads);
             loads.remove(old.staying_replicas());
             loads.add(new.staying_replicas());
+        }
+        if let Some(broker) = deposed {
+            Arc::make_mut(&mut self.depositions).add(broker, self.offset);
         }
         delta.add_partition(TopicId(record.topic_id), record.partition_id);
         Ok(())

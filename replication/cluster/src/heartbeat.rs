@@ -56,6 +56,8 @@ pub enum BrokerControlState {
 pub struct HeartbeatReply {
     /// Whether the broker has applied the metadata up to its registration.
     pub is_caught_up: bool,
+    /// The broker knows of every leadership that it has lost once it has applied the metadata up to here.
+    pub deposed_offset: i64,
     /// The broker's state from now on.
     pub state: BrokerControlState,
     /// In controlled shutdown: the metadata offset from which on the broker leads nothing. The
@@ -117,6 +119,7 @@ pub fn broker_heartbeat(
         .then(|| image.offset() + records.len() as i64);
     let reply = HeartbeatReply {
         is_caught_up,
+        deposed_offset: image.depositions.of(id),
         state,
         controlled_shutdown_offset,
     };

@@ -32,6 +32,7 @@ use rpds::{HashTrieMapSync, RedBlackTreeMapSync};
 use uuid::Uuid;
 
 use super::acls::Acls;
+use super::depositions::Depositions;
 use super::load::Loads;
 use super::quotas::ClientQuotas;
 use super::records::{DelegationTokenRecord, Endpoint, FeatureRange, UserScramCredentialRecord};
@@ -243,6 +244,7 @@ pub struct ClusterImage {
     /// The replicas and preferred leaderships of each broker, updated with each record so that
     /// placing a topic need not walk all partitions.
     pub(super) loads: Arc<Loads>,
+    pub(super) depositions: Arc<Depositions>,
     pub(super) acls: Acls,
     pub(super) client_quotas: ClientQuotas,
     pub(super) scram_credentials: ScramCredentials,
@@ -267,6 +269,7 @@ impl ClusterImage {
             producer_ids_record_seen: false,
             partition_count: 0,
             loads: Arc::default(),
+            depositions: Arc::default(),
             acls: Acls::default(),
             client_quotas: ClientQuotas::default(),
             scram_credentials: ScramCredentials::default(),

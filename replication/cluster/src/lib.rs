@@ -55,6 +55,7 @@ pub mod delegation_tokens;
 pub mod delete_topics;
 pub mod deletions;
 pub mod delta;
+mod depositions;
 pub mod directories;
 pub mod elect_leaders;
 mod election_context;

@@ -38,6 +38,8 @@ tags! {
     INTACT_TAG = 0x4859 in ["BrokerHeartbeatRequest"];
     /// A broker's log directories that are short of space.
     SHORTAGES_TAG = 0x485A in ["BrokerHeartbeatRequest"];
+    /// The offset of the metadata from which on the broker has lost no leadership.
+    DEPOSED_TAG = 0x4857 in ["BrokerHeartbeatResponse"];
     /// What the settings want for a topic that is created with fewer replicas, as text.
     WANTED_TAG = 0x4857 in ["CreatableTopic"];
     /// The history of the metadata log. It is empty in the request that asks for it.
@@ -77,6 +79,16 @@ tags! {
     DIAGNOSIS_TAG = 10_075 in ["DescribeClusterRequest", "DescribeClusterResponse"];
     /// Marks a fetch that a node sends on its own behalf. It is empty.
     UNOBSERVED_TAG = 10_075 in ["FetchRequest"];
+}
+
+/// The value of a field that is an offset.
+pub fn encode_offset<T: From<Vec<u8>>>(offset: i64) -> T {
+    offset.to_be_bytes().to_vec().into()
+}
+
+/// The offset in a field; `None` if it is not one.
+pub fn decode_offset(value: &[u8]) -> Option<i64> {
+    value.try_into().ok().map(i64::from_be_bytes)
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Sessions and heartbeats: scenarios 35 to 37.
 
+use std::sync::Arc;
+
 use highwater_types::BrokerEpoch;
 
 use super::super::heartbeat::{
@@ -78,6 +80,26 @@ fn a_broker_is_unfenced_once_it_has_applied_its_own_registration() {
     // A broker in service that heartbeats changes nothing.
     let (same, _) = beat(&unfenced, &liveness, &heartbeat(&unfenced, 1));
     assert_eq!(same, unfenced);
+}
+
+#[test]
+fn a_reply_names_the_last_change_that_took_a_leadership_from_the_broker() {
+    let named = |image: &ClusterImage, id| {
+        let (_, reply) = beat(image, &fresh(image), &heartbeat(image, id));
+        reply.deposed_offset
+    };
+    let led = with_replicas(&cluster_of(&[1, 2, 3]), "t", &[&[1, 2, 3]], &[]);
+    let deposed = fence(&led, 1);
+    let later = with_topic(&fence(&deposed, 3), "other", 1);
+    assert_eq!(named(&later, 1), deposed.offset());
+    for id in [2, 3] {
+        assert!(named(&later, id) < led.offset(), "{id} has lost none");
+    }
+
+    let empty = ClusterImage::empty(Arc::clone(later.cluster_id()));
+    let loaded = empty.apply(&later.to_records(), later.offset(), later.epoch());
+    let (loaded, _) = loaded.expect("a snapshot");
+    assert_eq!((named(&loaded, 1), loaded), (later.offset(), later));
 }
 
 #[test]

@@ -105,8 +105,8 @@ async fn is_quorum_gone(broker: &Broker) -> bool {
 fn log_session(is_expired: bool) {
     if is_expired {
         tracing::warn!(name: log_names::OUTAGE,
-            "this broker is fenced, or no heartbeat was answered for a session timeout: it now leads a partition only \
-             while all in-sync followers keep fetching from it"
+            "this broker is fenced, or no heartbeat was answered for a session timeout, or its metadata lacks a change \
+             of leader: it now leads a partition only while all in-sync followers keep fetching from it"
         );
     } else {
         tracing::info!("this broker's heartbeats are answered again by the controller");

@@ -51,6 +51,8 @@ pub struct HeartbeatAnswer {
     pub is_fenced: bool,
     /// The broker leads nothing any more and may stop.
     pub should_shut_down: bool,
+    /// The offset of the metadata that shows every leadership which the broker has lost. Apache Kafka names none.
+    pub deposed_offset: Option<i64>,
 }
 
 /// Why a broker cannot start.
@@ -81,6 +83,8 @@ pub struct Lifecycle {
     sent_ms: i64,
     /// When the last request was sent whose answer says that this broker is registered and not fenced.
     last_success_ms: Option<i64>,
+    /// The same for a later answer, which counts once the broker has applied the metadata up to this offset.
+    held_success: Option<(i64, i64)>,
     is_superseded: bool,
 }
 
@@ -101,6 +105,7 @@ impl Lifecycle {
             polls: 0,
             sent_ms: now_ms,
             last_success_ms: None,
+            held_success: None,
             is_superseded: false,
         }
     }
@@ -168,6 +173,9 @@ impl Lifecycle {
     /// The end of the session: the session timeout after the last accepted heartbeat was sent. Until then the
     /// controller cannot have fenced this broker without its knowing. After that, others may lead its partitions, so it
     /// has to go by their followers. `None` while it is fenced or not registered.
+    ///
+    /// A heartbeat counts only once the broker has learnt of every leadership that it had lost by then. Heartbeats may
+    /// get through while the metadata does not.
     pub(crate) fn session_end_ms(&self) -> Option<i64> {
         self.last_success_ms
             .map(|sent| sent.saturating_add(self.settings.session_timeout_ms))
@@ -198,12 +206,24 @@ impl Lifecycle {
     pub(crate) fn on_metadata_offset(&mut self, offset: i64, now_ms: i64) {
         let had_seen_registration = self.has_seen_registration();
         self.metadata_offset = self.metadata_offset.max(offset);
+        self.count_held_success();
         if self.state == BrokerState::Starting
             && !had_seen_registration
             && self.has_seen_registration()
         {
             self.make_due(now_ms);
         }
+    }
+
+    fn count_held_success(&mut self) {
+        let is_applied = |(_, offset): &mut (i64, i64)| *offset <= self.metadata_offset;
+        if let Some((sent_ms, _)) = self.held_success.take_if(is_applied) {
+            self.last_success_ms = Some(sent_ms);
+        }
+    }
+
+    fn end_session(&mut self) {
+        (self.last_success_ms, self.held_success) = (None, None);
     }
 
     /// The broker is ready to lead and to serve.
@@ -245,7 +265,12 @@ impl Lifecycle {
 
     pub fn on_heartbeat(&mut self, answer: HeartbeatAnswer, now_ms: i64) {
         let has_unsent_change = self.on_success();
-        self.last_success_ms = (!answer.is_fenced).then_some(self.sent_ms);
+        if answer.is_fenced {
+            self.end_session();
+        } else {
+            self.held_success = Some((self.sent_ms, answer.deposed_offset.unwrap_or(i64::MIN)));
+            self.count_held_success();
+        }
         let before = self.state;
         if self.state == BrokerState::Starting && answer.is_caught_up {
             self.state = BrokerState::Recovery;
@@ -307,7 +332,7 @@ impl Lifecycle {
             self.is_superseded = true;
             self.state = BrokerState::ShuttingDown;
         }
-        self.last_success_ms = None;
+        self.end_session();
         self.on_failure(now_ms);
     }
 

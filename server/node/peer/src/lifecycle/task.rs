@@ -15,6 +15,7 @@ use highwater_replication::runtime::log_names;
 use highwater_replication::runtime::outage::Outage;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::BrokerEpoch;
+use highwater_storage::tags::decode_offset;
 use highwater_wire::kafka_names::error_text;
 use highwater_wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, Opaque};
 use kafka_protocol::ResponseError;
@@ -382,6 +383,7 @@ fn answered(response: Result<BrokerHeartbeatResponse, ChannelError>) -> Outcome 
             is_caught_up: response.is_caught_up,
             is_fenced: response.is_fenced,
             should_shut_down: response.should_shut_down,
+            deposed_offset: response.deposed.and_then(|field| decode_offset(&field.0)),
         }),
         Ok(response) => refused(HEARTBEAT, response.error_code),
         Err(error) => Outcome::Failed(error.to_string().into()),

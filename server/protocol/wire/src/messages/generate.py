@@ -39,6 +39,7 @@ OWN_FIELDS = {
     "WritableTxnMarkerTopic": ["Stamp", "Outcomes"],
     "WritableTxnMarkerPartitionResult": ["Ended"],
     "BrokerHeartbeatRequest": ["LogEnds", "Intact", "Shortages"],
+    "BrokerHeartbeatResponse": ["Deposed"],
     "ReadStateSummaryData.PartitionData": ["LogEpochs"],
 }
 # The table of Highwater's tags, in which `LogEnds` is `LOG_ENDS_TAG`.

@@ -357,7 +357,9 @@ pub mod broker_heartbeat_response {
             is_caught_up: bool;
             is_fenced: bool = true;
             should_shut_down: bool;
-        }
+        } [
+            18519 => deposed: Option<Opaque>;
+        ]
     }
 }
 pub use broker_heartbeat_response::BrokerHeartbeatResponse;

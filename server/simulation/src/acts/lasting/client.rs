@@ -184,7 +184,7 @@ impl Client {
         Ok(())
     }
 
-    async fn write(&self, acks: i16) -> Result<(), Failure> {
+    pub(super) async fn write(&self, acks: i16) -> Result<(), Failure> {
         let request = requests::produce(self.topic.id, RECORD_BYTES, acks);
         let response = self.call(self.broker, &request).await?;
         check(response.responses[0].partition_responses[0].error_code)

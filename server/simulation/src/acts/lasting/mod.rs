@@ -21,7 +21,7 @@ use self::firewall::{Promise, Rule};
 use super::requests::{self, config};
 use crate::admin::{on_machine, with_shipped_cleanup};
 use crate::cluster::Cluster;
-use crate::plan::{CLIENTS, one_of};
+use crate::plan::{CLIENTS, CONTROLLER_PORT, ip, one_of};
 use crate::settings::{DEFAULT_MIN_INSYNC_REPLICAS, OFFSETS_PARTITIONS, Timing};
 use crate::story::{self, Kind, announce};
 
@@ -52,6 +52,14 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
         .flat_map(|topic| WORK.map(|work| (*topic, work)));
     let clients = all_work.map(|(topic, work)| Client::new(topic, work, &brokers, rng.fork()));
     let clients = Vec::from_iter(clients);
+    let voters = cluster.voters();
+    let returning = match rule {
+        Rule::Isolated([id, other]) if id == other && voters.contains(&id) && rng.bool() => {
+            let work = Work::Write { acks: 1 };
+            Some(Client::new(topics[0], work, &[id], rng.fork()))
+        }
+        _ => None,
+    };
     let delay_ms = one_of(rng, &[0, 0, 100]);
     let distance = LinkFault::Slow {
         delay_ms,
@@ -69,7 +77,7 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
             began_ms: Cell::new(0),
         };
         cluster.exposure.while_hindered(&brokers, || {
-            on_machine(&cluster.network, CLIENTS, act.run(clients));
+            on_machine(&cluster.network, CLIENTS, act.run(clients, returning));
         });
     });
     cluster.wait_until_whole();
@@ -103,7 +111,7 @@ struct Act<'a> {
 }
 
 impl Act<'_> {
-    async fn run(&self, mut clients: Vec<Client>) {
+    async fn run(&self, mut clients: Vec<Client>, returning: Option<Client>) {
         // A reader may find no new records yet.
         let start = async |client: &mut Client| {
             while client.attempt().await.is_err() && client.work != Work::Read {
@@ -124,9 +132,32 @@ impl Act<'_> {
                 join_all(self.cluster.plan.brokers().map(waits::check_answers_alone)).await;
             }
         };
-        tokio::join!(biased; served, self.watch_brokers(), waits);
+        let returns = async {
+            if let Some(client) = returning {
+                self.let_heartbeats_through(client).await;
+            }
+        };
+        tokio::join!(biased; served, self.watch_brokers(), waits, returns);
         self.cluster.network.block(&[]);
         tracing::info!("the lasting fault ends");
+    }
+
+    /// Lets an isolated voter connect to the controllers again once it has been replaced. It still gets no metadata,
+    /// which the active controller sends over connections of its own. The `client` knows no other broker.
+    async fn let_heartbeats_through(&self, client: Client) {
+        let (id, replaced_ms) = (client.broker, 2 * Timing::of_seed().session_ms + 5000);
+        sleep(Duration::from_millis(replaced_ms)).await;
+        tracing::info!("node {id} can connect to the controllers again");
+        let mut routes = self.rule.routes(self.cluster);
+        routes.retain(|(from, to)| *from != ip(id) || to.port() != CONTROLLER_PORT);
+        self.cluster.network.block(&routes);
+        while !self.is_over() {
+            let asked_ms = now_ms();
+            if client.write(1).await.is_ok() {
+                self.check_acknowledgement(&client, asked_ms);
+            }
+            sleep(INTERVAL).await;
+        }
     }
 
     /// Goes by where the client's partition is before the fault.

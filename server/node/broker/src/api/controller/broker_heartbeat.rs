@@ -10,8 +10,9 @@ use highwater_replication::cluster::heartbeat::{
     BrokerControlState, BrokerHeartbeat, broker_heartbeat,
 };
 use highwater_replication::cluster::log_ends::decode_reports;
+use highwater_storage::tags::encode_offset;
 use highwater_storage::{BrokerEpoch, BrokerId};
-use highwater_wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
+use highwater_wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, Opaque};
 use kafka_protocol::ResponseError;
 
 use super::broker_requests::{refuse, with_sessions};
@@ -91,6 +92,7 @@ pub(super) async fn handle(
         is_caught_up: reply.is_caught_up,
         is_fenced: reply.is_fenced(),
         should_shut_down: reply.should_shut_down(),
+        deposed: Some(Opaque(encode_offset(reply.deposed_offset))),
         ..BrokerHeartbeatResponse::default()
     })
 }

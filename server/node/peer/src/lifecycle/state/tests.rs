@@ -11,6 +11,7 @@ fn answer(is_caught_up: bool, is_fenced: bool, should_shut_down: bool) -> Heartb
         is_caught_up,
         is_fenced,
         should_shut_down,
+        deposed_offset: None,
     }
 }
 
@@ -200,6 +201,33 @@ fn a_broker_without_an_answered_heartbeat_for_a_session_may_be_fenced() {
     assert!(lifecycle.next(8210).is_some());
     answer_heartbeat(&mut lifecycle, UNFENCED, 8300);
     assert_eq!(lifecycle.session_end_ms(), Some(17_210));
+}
+
+#[test]
+fn a_heartbeat_counts_once_the_broker_knows_of_the_leaderships_that_it_has_lost() {
+    let mut lifecycle = running();
+    let beat = |lifecycle: &mut Lifecycle, now_ms, deposed_offset, is_fenced| {
+        assert!(lifecycle.next(now_ms).is_some());
+        let answer = HeartbeatAnswer {
+            deposed_offset: Some(deposed_offset),
+            ..answer(true, is_fenced, false)
+        };
+        lifecycle.on_heartbeat(answer, now_ms);
+        lifecycle.session_end_ms()
+    };
+    lifecycle.on_metadata_offset(70, 0);
+    assert_eq!(beat(&mut lifecycle, 2000, 70, false), Some(11_000));
+    assert_eq!(beat(&mut lifecycle, 4000, 90, false), Some(11_000));
+    assert_eq!(beat(&mut lifecycle, 6000, 90, false), Some(11_000));
+    lifecycle.on_metadata_offset(89, 6100);
+    assert_eq!(lifecycle.session_end_ms(), Some(11_000));
+    lifecycle.on_metadata_offset(90, 6200);
+    assert_eq!(lifecycle.session_end_ms(), Some(15_000));
+
+    assert_eq!(beat(&mut lifecycle, 8000, 95, false), Some(15_000));
+    assert_eq!(beat(&mut lifecycle, 10_000, 99, true), None);
+    lifecycle.on_metadata_offset(99, 10_000);
+    assert_eq!(lifecycle.session_end_ms(), None, "it was fenced since");
 }
 
 #[test]

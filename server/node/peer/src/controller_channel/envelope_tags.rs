@@ -1,6 +1,6 @@
 //! Highwater's own tagged fields in an Envelope and its response. Apache Kafka ignores them, and sends none.
 
-use highwater_storage::tags::{EPOCH_TAG, OFFSET_TAG};
+use highwater_storage::tags::{EPOCH_TAG, OFFSET_TAG, decode_offset, encode_offset};
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 
 pub(super) fn with_epoch(envelope: EnvelopeRequest, epoch: i32) -> EnvelopeRequest {
@@ -15,10 +15,9 @@ pub fn is_of_earlier_epoch(envelope: &EnvelopeRequest, epoch: i32) -> bool {
 }
 
 pub fn with_committed_offset(response: EnvelopeResponse, offset: i64) -> EnvelopeResponse {
-    response.with_unknown_tagged_field(OFFSET_TAG, offset.to_be_bytes().to_vec().into())
+    response.with_unknown_tagged_field(OFFSET_TAG, encode_offset(offset))
 }
 
 pub fn committed_offset(response: &EnvelopeResponse) -> Option<i64> {
-    let field = response.unknown_tagged_fields.get(&OFFSET_TAG)?;
-    field.first_chunk().copied().map(i64::from_be_bytes)
+    decode_offset(response.unknown_tagged_fields.get(&OFFSET_TAG)?)
 }

@@ -7,7 +7,7 @@ use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::runtime::leader_endpoint::{
     FetchPartition, FetchRequest, ReplicaOffset,
 };
-use highwater_storage::tags::{ROOM_TAG, SYNCED_TAG};
+use highwater_storage::tags::{ROOM_TAG, SYNCED_TAG, encode_offset};
 use highwater_storage::{BrokerId, LeaderEpoch};
 use kafka_protocol::messages::fetch_request::{self, FetchTopic, ForgottenTopic, ReplicaState};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -61,7 +61,7 @@ pub(super) fn fetch(request: FetchRequest, shortages: &Shortages) -> messages::F
 
 fn fetch_partition(partition: &FetchPartition) -> fetch_request::FetchPartition {
     let position = partition.position;
-    let synced = (partition.synced_offset).map(|it| (SYNCED_TAG, it.to_be_bytes().to_vec().into()));
+    let synced = (partition.synced_offset).map(|it| (SYNCED_TAG, encode_offset(it)));
     fetch_request::FetchPartition::default()
         .with_partition(partition.partition.topic_partition.partition)
         .with_current_leader_epoch(position.leader_epoch.0)

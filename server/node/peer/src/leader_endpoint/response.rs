@@ -9,7 +9,7 @@ use highwater_replication::runtime::leader_endpoint::{
 use highwater_replication::state::follower::LeaderError;
 use highwater_replication::state::removals::LeaderRemovals;
 use highwater_replication::state::truncation::EpochEnd;
-use highwater_storage::tags::{FLUSH_TAG, REMOVALS_TAG};
+use highwater_storage::tags::{FLUSH_TAG, REMOVALS_TAG, decode_offset};
 use highwater_storage::{LeaderEpoch, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::PartitionData;
@@ -110,7 +110,7 @@ fn fetched(
         removals,
         // If the offset cannot be read, everything is synced.
         flush_offset: (partition.unknown_tagged_fields.get(&FLUSH_TAG))
-            .map(|value| value[..].try_into().map_or(i64::MAX, i64::from_be_bytes)),
+            .map(|value| decode_offset(value).unwrap_or(i64::MAX)),
     })
 }
 

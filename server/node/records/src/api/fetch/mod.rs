@@ -41,7 +41,7 @@ use highwater_replication::cluster::full_disks::Shortages;
 use highwater_replication::runtime::read::ReadIsolation;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
 use highwater_security::quotas::QuotaKind;
-use highwater_storage::tags::{ROOM_TAG, SYNCED_TAG};
+use highwater_storage::tags::{ROOM_TAG, SYNCED_TAG, decode_offset};
 use highwater_storage::{BrokerEpoch, BrokerId, TopicId};
 use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
@@ -464,7 +464,7 @@ fn session_request(request: FetchRequest, version: i16) -> SessionRequest {
                 log_start_offset: partition.log_start_offset,
                 // A report that cannot be read acknowledges nothing.
                 synced_offset: (partition.unknown_tagged_fields.get(&SYNCED_TAG))
-                    .map(|value| value[..].try_into().map_or(0, i64::from_be_bytes)),
+                    .map(|value| decode_offset(value).unwrap_or(0)),
             }
         }));
     }

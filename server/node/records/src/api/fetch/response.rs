@@ -5,7 +5,7 @@ use highwater_diagnosis::About;
 use highwater_host::random;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::read::{PartitionRead, ReadIsolation};
-use highwater_storage::tags::{FLUSH_TAG, REMOVALS_TAG};
+use highwater_storage::tags::{FLUSH_TAG, REMOVALS_TAG, encode_offset};
 use highwater_wire::ResponseBody;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::{
@@ -135,8 +135,7 @@ fn partition_data(part: &RecordsPart, ctx: &RequestContext, entry: Entry) -> Par
     match entry.outcome {
         Ok(read) => {
             let removals = (read.removals).map(|it| (REMOVALS_TAG, it.encode().into()));
-            let flush =
-                (read.flush_offset).map(|it| (FLUSH_TAG, Bytes::from_iter(it.to_be_bytes())));
+            let flush = (read.flush_offset).map(|it| (FLUSH_TAG, encode_offset(it)));
             let mut data = filled(ctx, data, read);
             if ctx.api_version >= FLEXIBLE_FROM {
                 (data.unknown_tagged_fields).extend(removals.into_iter().chain(flush));

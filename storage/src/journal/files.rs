@@ -28,6 +28,10 @@ const DISK_DIVISOR: u64 = 128;
 /// overwrites them needs no change of the file system's metadata.
 const GROWTH_BYTES: (u64, u64) = (16 << 10, 1 << 20);
 
+/// A file grows by writes of this size. The kernel caches a large write in one piece, all of which each later round
+/// would dirty.
+const GROWTH_PIECE_BYTES: usize = 16 << 10;
+
 /// A file that takes rounds.
 #[derive(Debug)]
 pub(super) struct OpenFile {
@@ -265,11 +269,16 @@ impl OpenFile {
     fn write(&mut self, log_dir: &LogDir, mut round: Vec<u8>) -> Result<(), StorageError> {
         let (position, bytes) = (self.position, round.len() as u64);
         let len = self.len_after(bytes);
+        let mut piece_bytes = round.len();
         if len > self.len {
             round.resize((len - position) as usize, 0);
+            piece_bytes = GROWTH_PIECE_BYTES;
         }
         (self.position, self.len) = (position + bytes, len);
-        fs::write_all_at(&self.file, &round, position)
+        let mut pieces = (position..)
+            .step_by(piece_bytes)
+            .zip(round.chunks(piece_bytes));
+        (pieces.try_for_each(|(at, piece)| fs::write_all_at(&self.file, piece, at)))
             .and_then(|()| log_dir.disk().sync_journal(&self.file))
             .map_err(|error| StorageError::io("write", path_of(log_dir.path(), self.id), error))
     }

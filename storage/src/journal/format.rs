@@ -18,31 +18,11 @@ use bytes::{Buf as _, BufMut as _, Bytes};
 use memchr::memmem::Finder;
 use uuid::Uuid;
 
-use crate::record_batch::{BatchHeader, Batches};
+use crate::record_batch::{BatchHeader, BatchId, Batches};
 use crate::types::{TopicId, TopicPartition};
 
 /// The file id, checksum and length.
 const FRAME_BYTES: usize = 16;
-
-/// Identifies a batch among those that could have the same place in a segment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct BatchId {
-    pub(crate) next_offset: i64,
-    pub(crate) size: u32,
-    epoch: i32,
-    crc: u32,
-}
-
-impl BatchId {
-    pub(crate) fn of(header: &BatchHeader) -> Self {
-        Self {
-            next_offset: header.next_offset(),
-            size: header.size_in_bytes() as u32,
-            epoch: header.partition_leader_epoch,
-            crc: header.crc,
-        }
-    }
-}
 
 /// The place in a log right behind a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,6 +30,19 @@ pub(crate) struct Place {
     pub(crate) segment_base_offset: i64,
     pub(crate) position: u32,
     pub(crate) previous: BatchId,
+    pub(crate) previous_size: u32,
+}
+
+impl Place {
+    /// The place behind the batch with the header `previous`, which ends at `position`.
+    pub(crate) fn behind(previous: &BatchHeader, segment_base_offset: i64, position: u32) -> Self {
+        Self {
+            segment_base_offset,
+            position,
+            previous: BatchId::of(previous),
+            previous_size: previous.size_in_bytes() as u32,
+        }
+    }
 }
 
 /// Whole batches that a log has appended at `place`.
@@ -64,11 +57,10 @@ impl Tail {
     /// The place behind the last batch.
     pub(crate) fn end(&self) -> Place {
         let last = Batches::new(&self.batches).map_while(Result::ok).last();
-        Place {
-            position: self.place.position + self.batches.len() as u32,
-            previous: last.map_or(self.place.previous, |(header, _)| BatchId::of(&header)),
-            ..self.place
-        }
+        let position = self.place.position + self.batches.len() as u32;
+        last.map_or(self.place, |(header, _)| {
+            Place::behind(&header, self.place.segment_base_offset, position)
+        })
     }
 
     /// Drops the batches that reach `offset`.
@@ -122,7 +114,7 @@ pub(super) fn encode_round<'a>(
                 out.put_u128(tail.topic_id.0.as_u128());
                 out.put_i64(tail.place.segment_base_offset);
                 out.put_u32(tail.place.position);
-                out.put_u32(previous.size);
+                out.put_u32(tail.place.previous_size);
                 out.put_i32(previous.epoch);
                 out.put_u32(previous.crc);
                 out.put_slice(&tail.batches);
@@ -160,9 +152,9 @@ fn decode_entry(bytes: &mut Bytes) -> Option<(TopicPartition, Entry<Tail>)> {
         place: Place {
             segment_base_offset: bytes.try_get_i64().ok()?,
             position: bytes.try_get_u32().ok()?,
+            previous_size: bytes.try_get_u32().ok()?,
             previous: BatchId {
                 next_offset: offset,
-                size: bytes.try_get_u32().ok()?,
                 epoch: bytes.try_get_i32().ok()?,
                 crc: bytes.try_get_u32().ok()?,
             },

@@ -29,8 +29,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use files::Files;
-pub(crate) use format::{BatchId, Place, Tail};
 use format::{Contents, Entry};
+pub(crate) use format::{Place, Tail};
 use highwater_host::clock;
 use parking_lot::Mutex;
 use slowness::Slowness;
@@ -38,6 +38,9 @@ use slowness::Slowness;
 use crate::errors::StorageError;
 use crate::log_dir::LogDir;
 use crate::types::TopicPartition;
+
+/// A release writes its logs in so many steps. A round has to wait for all that the disk has been given before it.
+const RELEASE_STEPS: usize = 32;
 
 /// A log, as the journal sees it.
 pub(crate) trait Journaled: Send + Sync + std::fmt::Debug {
@@ -306,9 +309,11 @@ impl Journal {
             };
             log_dir.check_not_gone()?;
             let logs = self.owners(log_dir)?;
-            (logs.iter()).for_each(|(log, _)| log.start_segment_writeback());
-            for (log, end_offset) in logs {
-                log.sync_segments_below(end_offset)?;
+            for step in logs.chunks(logs.len().div_ceil(RELEASE_STEPS).max(1)) {
+                (step.iter()).for_each(|(log, _)| log.start_segment_writeback());
+                for (log, end_offset) in step {
+                    log.sync_segments_below(*end_offset)?;
+                }
             }
             let reuses = reuses && self.files.lock().needs_another();
             let reused = oldest.release(log_dir, reuses)?;

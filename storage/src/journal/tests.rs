@@ -4,7 +4,7 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::format::{Contents, Entry, Numbers, encode_round};
-use super::{BatchId, Place, Tail};
+use super::{Place, Tail};
 use crate::record_batch::{BatchHeader, RecordBatchBuilder};
 use crate::types::{TopicId, TopicPartition};
 
@@ -21,13 +21,10 @@ fn batch(offset: i64, value: &[u8]) -> Bytes {
 /// A batch with `value` for each of the `offsets`.
 fn tail(offsets: std::ops::Range<i64>, value: &[u8]) -> Tail {
     let previous = BatchHeader::parse(&batch(offsets.start - 1, value)).unwrap();
+    let position = offsets.start as u32 * previous.size_in_bytes() as u32;
     Tail {
         topic_id: TopicId(Uuid::from_u128(9)),
-        place: Place {
-            segment_base_offset: 0,
-            position: offsets.start as u32 * previous.size_in_bytes() as u32,
-            previous: BatchId::of(&previous),
-        },
+        place: Place::behind(&previous, 0, position),
         batches: offsets.flat_map(|offset| batch(offset, value)).collect(),
     }
 }

@@ -14,7 +14,7 @@ use highwater_host::clock;
 
 use super::Log;
 use crate::errors::StorageError;
-use crate::journal::{BatchId, Place};
+use crate::journal::Place;
 
 /// Where the part of a log ends that this process has made durable. The journal can go on from there.
 #[derive(Debug, Clone, Copy, Default)]
@@ -72,11 +72,8 @@ impl Log {
         let (active, synced) = (self.active_segment()?, *self.synced_place.lock());
         let (last_batch, position) = (writer.last_batch, active.size());
         drop((writer, call));
-        let end = last_batch.filter(|_| position > 0).map(|last| Place {
-            segment_base_offset: active.base_offset(),
-            position,
-            previous: BatchId::of(&last),
-        });
+        let last_batch = last_batch.filter(|_| position > 0);
+        let end = last_batch.map(|last| Place::behind(&last, active.base_offset(), position));
         let known = synced.place.map(|place| place.segment_base_offset);
         let recovery_point = self.recovery_point();
         let from = self.first_unsynced_offset().max(known.unwrap_or(0));

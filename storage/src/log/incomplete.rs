@@ -5,6 +5,8 @@
 
 use std::sync::atomic::Ordering;
 
+use highwater_host::aside;
+
 use super::Log;
 use super::listing::{INCOMPLETE, Listing, remove};
 use super::open::OpenLog;
@@ -30,7 +32,7 @@ impl Log {
     /// Notes that the partition has a leader, whose log counts from now on. An error is only logged.
     pub fn on_leader_elected(&self) {
         if self.is_incomplete.swap(false, Ordering::AcqRel)
-            && let Err(error) = remove(&self.location().dir.join(INCOMPLETE))
+            && let Err(error) = aside::run(|| remove(&self.location().dir.join(INCOMPLETE)))
         {
             tracing::warn!(%error, "the log will count as incomplete after the next start too");
         }

@@ -14,9 +14,9 @@ use highwater_host::fs;
 use super::open::OpenLog;
 use crate::checkpoint::read_partition_metadata;
 use crate::errors::{StorageError, if_found};
-use crate::journal::{BatchId, Tail};
+use crate::journal::Tail;
 use crate::mapped_file::MappedFile;
-use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, Batches, verify_crc};
+use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, BatchId, Batches, verify_crc};
 use crate::segment::{LOG_SUFFIX, file_name};
 
 impl OpenLog {
@@ -65,7 +65,7 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail]) -> io::Result<usize> {
     let (file, mut written) = (segment.file()?, 0);
     for tail in tails {
         let start = u64::from(tail.place.position);
-        let before = start.saturating_sub(tail.place.previous.size.into());
+        let before = start.saturating_sub(tail.place.previous_size.into());
         if header_at(&file, before)?.map(|it| BatchId::of(&it)) != Some(tail.place.previous) {
             continue;
         }

@@ -24,38 +24,18 @@ use bytes::{Buf as _, BufMut as _};
 use highwater_host::fs;
 
 use crate::producer_state::ProducerSnapshot;
-use crate::record_batch::BatchHeader;
+use crate::record_batch::BatchId;
 use crate::segment::Segment;
 
 pub(crate) const RECOVERY_MARK: &str = "recovery-mark";
 /// Marks of version 0 did not wait for writeback, and are not believed.
 const VERSION: u8 = 1;
 
-/// Identifies the last batch before a mark. It exposes another batch at the same offsets, as after a run of a broker
-/// that knows no marks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct LastBatch {
-    pub(super) next_offset: i64,
-    epoch: i32,
-    crc: u32,
-}
-
-impl LastBatch {
-    /// What identifies the batch with this `header`: its end offset, leader epoch and checksum. A start compares them
-    /// to see that the `recovery-mark` file belongs to this log.
-    pub(super) fn of(header: &BatchHeader) -> Self {
-        Self {
-            next_offset: header.next_offset(),
-            epoch: header.partition_leader_epoch,
-            crc: header.crc,
-        }
-    }
-}
-
 /// The contents of the `recovery-mark` file.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct RecoveryMark {
-    last_batch: LastBatch,
+    /// The last batch before the mark. A broker that knows no marks may have put another at its offsets.
+    last_batch: BatchId,
     /// The least lengths of the time index and the transaction index of that batch's segment.
     index_bytes: [u64; 2],
     cache_id: Vec<u8>,
@@ -69,7 +49,7 @@ impl RecoveryMark {
     /// files. Returns `None` if the segment's file has no cache id, by which a start would notice a reboot.
     pub(super) fn new(
         segment: &Segment,
-        last_batch: LastBatch,
+        last_batch: BatchId,
         producers: ProducerSnapshot,
     ) -> Option<Self> {
         Some(Self {
@@ -108,7 +88,7 @@ impl RecoveryMark {
                 .all(|(found, least)| found >= least)
             && matches!(
                 marked.find(self.offset() - 1, marked.size()),
-                Ok(Some(found)) if LastBatch::of(&found.header) == self.last_batch
+                Ok(Some(found)) if BatchId::of(&found.header) == self.last_batch
             )
             && unflushed.windows(2).all(has_no_gap)
     }
@@ -157,7 +137,7 @@ impl RecoveryMark {
         if crc32c::crc32c(body) != crc || body.try_get_u8().ok()? != VERSION {
             return None;
         }
-        let last_batch = LastBatch {
+        let last_batch = BatchId {
             next_offset: body.try_get_i64().ok()?,
             epoch: body.try_get_i32().ok()?,
             crc: body.try_get_u32().ok()?,
@@ -186,7 +166,7 @@ mod tests {
     #[test]
     fn only_a_whole_mark_is_read() {
         let mark = RecoveryMark {
-            last_batch: LastBatch {
+            last_batch: BatchId {
                 next_offset: 7,
                 epoch: 2,
                 crc: 9,

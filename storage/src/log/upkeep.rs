@@ -16,11 +16,12 @@ use highwater_host::{clock, fs};
 use parking_lot::MutexGuard;
 
 use super::listing::remove;
-use super::recovery_mark::{LastBatch, RECOVERY_MARK, RecoveryMark};
+use super::recovery_mark::{RECOVERY_MARK, RecoveryMark};
 use super::{Log, Rewrites, Writer};
 use crate::errors::StorageError;
 use crate::log_dir::LogDir;
 use crate::producer_state::snapshot_file;
+use crate::record_batch::BatchId;
 use crate::segment::Segment;
 use crate::types::CLUSTER_METADATA_TOPIC;
 use crate::upkeep::{
@@ -289,7 +290,7 @@ impl Log {
         rewrites.marked_producers = producers.entries.len() as u64;
         let marked = &segments.as_slice()[segments.index_for(end_offset - 1)];
         let last_batch = last_batch.or_else(|| marked.last_before(end_offset).ok()?);
-        let last_batch = last_batch.as_ref().map(LastBatch::of);
+        let last_batch = last_batch.as_ref().map(BatchId::of);
         let Some(last_batch) = last_batch.filter(|last| last.next_offset == end_offset) else {
             return Ok(None);
         };

@@ -51,6 +51,24 @@ impl TimestampType {
     }
 }
 
+/// Tells a batch from the others that could have had its offsets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct BatchId {
+    pub(crate) next_offset: i64,
+    pub(crate) epoch: i32,
+    pub(crate) crc: u32,
+}
+
+impl BatchId {
+    pub(crate) fn of(header: &BatchHeader) -> Self {
+        Self {
+            next_offset: header.next_offset(),
+            epoch: header.partition_leader_epoch,
+            crc: header.crc,
+        }
+    }
+}
+
 /// A batch's header, field by field. Plain values: nothing is checked beyond what
 /// [`BatchHeader::parse`] says, so arithmetic on them must not assume a sane batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

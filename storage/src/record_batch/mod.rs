@@ -53,7 +53,7 @@ pub use validation::{ValidatedBatch, ValidationRules, validate_produced};
 
 pub(crate) use codec::Turn;
 pub(crate) use cost::{decoder_bytes, turn_to_validate};
-pub(crate) use header::decrement_sequence;
+pub(crate) use header::{BatchId, decrement_sequence};
 pub(crate) use record::RawRecord;
 pub(crate) use stream::RecordStream;
 

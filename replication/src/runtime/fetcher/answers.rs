@@ -77,7 +77,6 @@ impl Fetcher {
                 self.begin_slow_step(answered, slow_step);
                 has_begun_slow_step = true;
             } else if bytes > 0 && partition.log().is_flush_owed() {
-                partition.flush_soon();
                 flushing.push(answered.followed);
             }
             if unyielded >= BYTES_BETWEEN_YIELDS {
@@ -85,6 +84,8 @@ impl Fetcher {
                 tokio::task::yield_now().await;
             }
         }
+        // Only now, or the first partition would have a round of the journal to itself.
+        flushing.iter().for_each(|it| it.partition.flush_soon());
         if has_begun_slow_step {
             self.until_slow_steps_hold_little().await;
         }

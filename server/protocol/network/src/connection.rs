@@ -43,8 +43,9 @@ use super::registry::OpenConnection;
 use super::response_queue::{RequestStamp, ResponseFailed, ResponseQueue, SlotId};
 use crate::{ListenerKind, RequestContext};
 
-/// Requests whose response is outstanding; at so many the connection reads no further.
-const MAX_IN_FLIGHT: usize = 128;
+/// Requests whose response is outstanding; at so many the connection reads no further. librdkafka sends one for each
+/// partition, and only those that were read can share a sync.
+const MAX_IN_FLIGHT: usize = 512;
 /// Bytes of responses that the client has not taken; at so many the connection handles no further request.
 const MAX_QUEUED_BYTES: usize = 1024 * 1024;
 /// Produce requests that are handled together.

@@ -92,7 +92,11 @@ pub(super) fn io_error(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         node.start();
     }
     node.allow_failure();
-    if !(operation == Operation::Read && rng.bool() && node.disk.fail_mapped_reads()) {
+    if operation == Operation::Sync && rng.bool() {
+        // With slow syncs, the logs are sampled before their segments make up for the failed round.
+        node.disk.set_sync_delay(one_of(rng, &[0, 20, 300]));
+        node.disk.fail_after_change_of("journal-");
+    } else if !(operation == Operation::Read && rng.bool() && node.disk.fail_mapped_reads()) {
         node.disk.fail_next(operation, rng.u32(..25));
     }
     wait(rng.u64(1000..6000));

@@ -1,11 +1,14 @@
-//! Reads the journal of a log directory, by its documented format and without the product's code.
+//! Reads and judges the journal of a log directory, by its documented format and without the product's code.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes};
 
-use super::sample::Batch;
+use super::sample::{Batch, Contents};
+use crate::verdict::{Verdict, ensure};
+
+const ONLY_CURRENT: &str = "the journal has only what the logs have";
 
 /// A batch that the journal has for a log, and where it belongs.
 pub(super) struct Copied {
@@ -13,6 +16,33 @@ pub(super) struct Copied {
     pub(super) segment_base_offset: i64,
     pub(super) position: usize,
     pub(super) batch: Arc<Batch>,
+}
+
+/// Judges the journal of the log in `dir`, which a truncation or a compaction has left with `contents`: a replay
+/// would find nothing that the log has given up.
+pub(super) fn check(dir: &Path, topic_id: u128, contents: &Contents) -> Verdict {
+    let read = |path: &Path| std::fs::read(path).ok();
+    let copies = batches_of(dir, read).into_iter();
+    for Copied { batch, .. } in copies.filter(|copy| copy.topic_id == topic_id) {
+        ensure!(
+            contents.covers(&batch, true),
+            ONLY_CURRENT,
+            "the journal still has {batch:?}, which has left {}",
+            dir.display()
+        );
+    }
+    for (id, path) in dir.parent().into_iter().flat_map(files) {
+        let bytes = Bytes::from(read(&path).unwrap_or_default());
+        let starts = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(&id.to_be_bytes()));
+        let whole = starts.filter(|at| rounds(id, bytes.slice(at..)).next().is_some());
+        ensure!(
+            whole.count() == rounds(id, bytes.clone()).count(),
+            ONLY_CURRENT,
+            "rounds of an earlier use of {} pass for new ones",
+            path.display()
+        );
+    }
+    Ok(())
 }
 
 /// The batches that no cut has removed for the log in `dir`, oldest first. `read` gives the bytes of a file.

@@ -12,7 +12,7 @@ use simulation_machine::without_preemption;
 
 use super::judges::syncs::Syncs;
 use super::sample::{Answers, Batch, Contents, ReplicaSample};
-use super::{files, synced};
+use super::{files, journal, synced};
 use crate::load::TUNED_TOPIC;
 use crate::verdict::{Verdict, ensure, violated};
 
@@ -134,6 +134,10 @@ impl Sampler {
             max_wall_ms: without_preemption(highwater_host::clock::now_ms) + CLOCK_JUMP_MS,
         };
         synced::check(disk, &log.dir(), known, &sample)?;
+        if sample.is_rewritten && !sample.is_first {
+            let topic_id = partition.topic_id().0.as_u128();
+            journal::check(&log.dir(), topic_id, &sample.contents)?;
+        }
         self.fingerprint = fingerprint;
         self.last = Some(sample.clone());
         self.is_asking_due |= sample.is_rewritten;

@@ -120,6 +120,11 @@ impl Disk {
         self.state().faults.arm(operation, skip, Fault::IoError);
     }
 
+    /// Fails the call that follows the next change of a path that contains `part`, reads aside.
+    pub fn fail_after_change_of(&self, part: &str) {
+        self.state().faults.arm_on_change(part, 1, Fault::IoError);
+    }
+
     /// Lets `skip` such calls pass and kills the calling process before, during or after the next.
     pub fn crash_after(&self, operation: Operation, skip: u32) {
         let mut state = self.state();
@@ -185,7 +190,7 @@ impl Disk {
     }
 
     /// The files that a process has written to, closed before the writeback, and opened again. Had the writeback failed
-    /// in between, the kernel could have forgotten it.
+    /// in between, the kernel could have forgotten it. Those of deleted logs are left out.
     pub fn take_unwatched_writes(&self) -> Vec<PathBuf> {
         Vec::from_iter(std::mem::take(&mut self.state().unwatched))
     }

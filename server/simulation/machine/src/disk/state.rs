@@ -208,6 +208,9 @@ impl State {
             self.free_space_of(to);
             self.model.rename(from, to);
         }
+        if to.to_string_lossy().ends_with("-delete") {
+            self.unwatched.retain(|path| !path.starts_with(from));
+        }
         Ok(())
     }
 

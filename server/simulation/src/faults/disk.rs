@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use fastrand::Rng;
-use simulation_machine::disk::{Backup, Operation, Speed};
+use simulation_machine::disk::{Backup, Disk, Operation, Speed};
 
 use super::process::{power_cycle, stop_or_kill};
 use super::stage::{Claim, Stage, announce, duration_ms, wait};
@@ -72,6 +72,29 @@ pub(super) fn full(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
 /// One call fails, in a running node or in its start. The node is restarted later.
 pub(super) fn io_error(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
     let operation = one_of(rng, &[Operation::Read, Operation::Write, Operation::Sync]);
+    with_io_error(stage, rng, operation, |disk, rng| {
+        if !(operation == Operation::Read && rng.bool() && disk.fail_mapped_reads()) {
+            disk.fail_next(operation, rng.u32(..25));
+        }
+    })
+}
+
+/// The sync of a round of the journal fails.
+pub(super) fn failed_round(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
+    with_io_error(stage, rng, Operation::Sync, |disk, rng| {
+        // With slow syncs, the logs are sampled before their segments make up for the round.
+        disk.set_sync_delay(one_of(rng, &[0, 20, 300]));
+        disk.fail_next_sync_of("journal-");
+    })
+}
+
+/// Lets a node run for a while on a disk on which `arm` has set an error of `operation`, and restarts it.
+fn with_io_error(
+    stage: &Stage<'_>,
+    rng: &mut Rng,
+    operation: Operation,
+    arm: impl FnOnce(&Disk, &mut Rng),
+) -> Option<()> {
     let loses_data = operation == Operation::Sync;
     let node = stage.claim(rng, |node| !loses_data || stage.may_damage(node))?;
     announce(
@@ -92,13 +115,7 @@ pub(super) fn io_error(stage: &Stage<'_>, rng: &mut Rng) -> Option<()> {
         node.start();
     }
     node.allow_failure();
-    if operation == Operation::Sync && rng.bool() {
-        // With slow syncs, the logs are sampled before their segments make up for the failed round.
-        node.disk.set_sync_delay(one_of(rng, &[0, 20, 300]));
-        node.disk.fail_after_change_of("journal-");
-    } else if !(operation == Operation::Read && rng.bool() && node.disk.fail_mapped_reads()) {
-        node.disk.fail_next(operation, rng.u32(..25));
-    }
+    arm(&node.disk, rng);
     wait(rng.u64(1000..6000));
     stop_or_kill(&node, rng);
     node.disk.clear_faults();

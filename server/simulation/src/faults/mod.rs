@@ -47,6 +47,7 @@ const FAULTS: &[(Fault, u32)] = &[
     (disk::full, 3),
     (disk::nearly_full, 2),
     (disk::io_error, 4),
+    (disk::failed_round, 4),
     (disk::directory_away, 3),
     (disk::emptied, 4),
     (disk::older_copy, 3),

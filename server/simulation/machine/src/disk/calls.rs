@@ -70,6 +70,9 @@ impl Disk {
         if operation != Operation::Read {
             self.state().faults.on_change(path);
         }
+        if operation == Operation::Sync {
+            self.state().faults.on_sync(path);
+        }
         let fault = self.state().faults.on_call(operation);
         let result = work(&mut self.state(), fault);
         if let Some(fault) = fault {

@@ -65,6 +65,8 @@ pub(super) struct Faults {
     pub(super) stalls: Vec<(String, u64)>,
     /// Calls on paths that contain the text wait.
     pub(super) hung: Option<String>,
+    /// The next fsync of a path that contains the text fails.
+    pub(super) failing_sync: Option<String>,
     /// Paths that contain the text cannot be opened.
     pub(super) refused_opens: Option<(String, rustix::io::Errno)>,
     /// Each with the number of calls that it still lets pass. No operation stands for all but reads.
@@ -80,6 +82,13 @@ impl Faults {
 
     pub(super) fn arm_on_change(&mut self, part: &str, skip: u32, fault: Fault) {
         self.waiting.push((part.to_owned(), skip, fault));
+    }
+
+    pub(super) fn on_sync(&mut self, path: &Path) {
+        let is_hit = |part: &mut String| path.to_string_lossy().contains(&**part);
+        if self.failing_sync.take_if(is_hit).is_some() {
+            self.arm(Operation::Sync, 0, Fault::IoError);
+        }
     }
 
     pub(super) fn on_change(&mut self, path: &Path) {

@@ -120,9 +120,9 @@ impl Disk {
         self.state().faults.arm(operation, skip, Fault::IoError);
     }
 
-    /// Fails the call that follows the next change of a path that contains `part`, reads aside.
-    pub fn fail_after_change_of(&self, part: &str) {
-        self.state().faults.arm_on_change(part, 1, Fault::IoError);
+    /// Fails the next fsync of a path that contains `part` with EIO.
+    pub fn fail_next_sync_of(&self, part: &str) {
+        self.state().faults.failing_sync = Some(part.to_owned());
     }
 
     /// Lets `skip` such calls pass and kills the calling process before, during or after the next.

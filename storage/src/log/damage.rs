@@ -74,13 +74,18 @@ impl Damage {
         Ok(remainder)
     }
 
-    /// Whether a sector from the damage on has only zeros, as when a power cut has taken a write and left a later one.
+    /// Whether a sector of the first invalid batch has only zeros, as when a power cut has taken a write and left a
+    /// later one.
     pub(super) fn has_unwritten_sector(&self, segment: &Segment) -> Result<bool, StorageError> {
         const SECTOR_BYTES: usize = 512;
         let bytes = segment.slice(self.position, segment.size())?;
+        let size = BatchHeader::parse(&bytes).map_or(BATCH_HEADER_BYTES, |it| it.size_in_bytes());
         let in_first = SECTOR_BYTES - self.position as usize % SECTOR_BYTES;
         let (first, rest) = bytes.split_at(in_first.min(bytes.len()));
-        let mut sectors = [first].into_iter().chain(rest.chunks_exact(SECTOR_BYTES));
+        // The first bytes of an offset are zeros anyway.
+        let first = (!self.offset.to_be_bytes().starts_with(first)).then_some(first);
+        let others = size.saturating_sub(in_first).div_ceil(SECTOR_BYTES);
+        let mut sectors = (first.into_iter()).chain(rest.chunks_exact(SECTOR_BYTES).take(others));
         Ok(sectors.any(|sector| sector.iter().all(|byte| *byte == 0)))
     }
 

@@ -1,7 +1,7 @@
 //! Putting the tails that the [journal](crate::journal) has back into the segments, before log recovery.
 //!
 //! A replay only fills in what a crash has taken. It writes a batch if the segment has the batch before it, and no other
-//! batch in its place. So it can be interrupted and repeated, and leaves alone what an operator, or a broker that knows
+//! batch in its place or at its offsets. So it can be interrupted and repeated, and leaves alone what an operator, or a broker that knows
 //! no journal, has put there since. It runs on the same boot too: after a failed writeback, XFS even shortens the file.
 
 use std::fs::File;
@@ -17,7 +17,7 @@ use crate::errors::{StorageError, if_found};
 use crate::journal::Tail;
 use crate::mapped_file::MappedFile;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, BatchId, Batches, verify_crc};
-use crate::segment::{LOG_SUFFIX, file_name};
+use crate::segment::{LOG_SUFFIX, Segment, file_name};
 
 impl OpenLog {
     /// The tails that the journal has of this log, without those of another topic with the same name.
@@ -38,6 +38,7 @@ impl OpenLog {
 /// Returns whether a segment has changed. It is synced then.
 pub(super) fn replay(
     dir: &Arc<Path>,
+    segments: &[Segment],
     tails: &[Tail],
     whole_below: i64,
 ) -> Result<bool, StorageError> {
@@ -45,10 +46,13 @@ pub(super) fn replay(
     let due = Vec::from_iter(tails.iter().filter(is_due));
     let mut has_changed = false;
     for tails in due.chunk_by(|a, b| a.place.segment_base_offset == b.place.segment_base_offset) {
-        let name = file_name(tails[0].place.segment_base_offset, LOG_SUFFIX);
-        let segment = MappedFile::new(Arc::clone(dir), name);
+        let base_offset = tails[0].place.segment_base_offset;
+        let segment = MappedFile::new(Arc::clone(dir), file_name(base_offset, LOG_SUFFIX));
+        // An empty segment may be left from a roll that failed.
+        let mut later = segments.iter().filter(|it| it.base_offset() > base_offset);
+        let limit = (later.find(|it| it.size() > 0)).map_or(i64::MAX, Segment::base_offset);
         // Retention may have deleted the segment.
-        let bytes = if_found(replay_into(&segment, tails))
+        let bytes = if_found(replay_into(&segment, tails, limit))
             .map_err(|error| StorageError::io("replay the journal into", segment.path(), error))?;
         if let Some(bytes @ 1..) = bytes {
             tracing::info!(segment = %segment.path().display(), bytes, "restored records from the journal");
@@ -58,8 +62,8 @@ pub(super) fn replay(
     Ok(has_changed)
 }
 
-/// Returns how many bytes it has written.
-fn replay_into(segment: &MappedFile, tails: &[&Tail]) -> io::Result<usize> {
+/// Leaves out the batches that reach `limit`, where the next segment begins. Returns how many bytes it has written.
+fn replay_into(segment: &MappedFile, tails: &[&Tail], limit: i64) -> io::Result<usize> {
     // The page cache may show bytes whose writeback has failed.
     segment.read_from_disk_again(tails[0].place.position.into())?;
     let (file, mut written) = (segment.file()?, 0);
@@ -73,7 +77,7 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail]) -> io::Result<usize> {
         for batch in Batches::new(&tail.batches) {
             let (header, batch) = batch.map_err(io::Error::other)?;
             if read_at(&file, position, batch.len())?.as_deref() != Some(batch) {
-                if has_other_batch_at(&file, position, &header)? {
+                if header.last_offset() >= limit || has_other_batch_at(&file, position, &header)? {
                     break;
                 }
                 verify_crc(batch).map_err(io::Error::other)?;

@@ -81,7 +81,12 @@ impl OpenLog {
             .filter(|mark| mark.fits(&segments, self.recovery_point));
         let tails = self.journaled_tails()?;
         let marked_below = mark.as_ref().map_or(0, RecoveryMark::offset);
-        if replay(&dir, &tails, self.recovery_point.max(marked_below))? {
+        if replay(
+            &dir,
+            &segments,
+            &tails,
+            self.recovery_point.max(marked_below),
+        )? {
             segments = self.open_segments(&dir, &listing)?;
         }
         let journaled_below = tails.last().map_or(0, |it| it.end().previous.next_offset);

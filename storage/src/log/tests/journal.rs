@@ -58,12 +58,14 @@ fn write(log: &Arc<Log>, values: impl IntoIterator<Item = i64>) -> usize {
 }
 
 fn values(log: &Log) -> Vec<i64> {
-    let read = log.read(0, usize::MAX, i64::MAX, true).unwrap();
-    Vec::from_iter(
-        records(&read.records)
-            .iter()
-            .map(|(_, value)| value.parse::<i64>().unwrap()),
-    )
+    let mut values = Vec::new();
+    while (values.len() as i64) < log.log_end_offset() {
+        let read = log.read(values.len() as i64, usize::MAX, i64::MAX, true);
+        let records = records(&read.unwrap().records);
+        assert!(!records.is_empty(), "a hole behind {values:?}");
+        values.extend(records.iter().map(|(_, it)| it.parse::<i64>().unwrap()));
+    }
+    values
 }
 
 fn journal_files(root: &Path) -> Vec<PathBuf> {
@@ -163,17 +165,27 @@ fn a_start_mends_a_batch_that_is_torn_at_any_byte() {
 
 #[test]
 fn damage_among_batches_that_their_own_segment_has_synced_leaves_the_log_incomplete() {
+    const BATCHES: usize = 250;
     let size = batch(0, 1).len();
     let is_incomplete_after = |change: &dyn Fn(&mut Vec<u8>)| {
         let root = tempfile::tempdir().unwrap();
         crash_after(root.path(), |_, log| {
-            (0..50).for_each(|value| append_all(log, value));
+            (0..BATCHES).for_each(|_| append_all(log, 0));
             log.flush_owed().unwrap();
         });
         change_segment(root.path(), change);
         start(root.path()).1.is_incomplete()
     };
     assert!(is_incomplete_after(&|bytes| bytes[2 * size - 1] ^= 1));
+    assert!(is_incomplete_after(&|bytes| {
+        bytes[2 * size - 1] ^= 1;
+        bytes[1024..1536].fill(0);
+    }));
+    // The first bytes of this batch, which are zeros, lie in a sector of their own.
+    let at_sector_end = (1..BATCHES).find(|index| index * size % 512 > 504).unwrap();
+    assert!(is_incomplete_after(&|bytes| {
+        bytes[(at_sector_end + 1) * size - 1] ^= 1;
+    }));
     let tear_next = |bytes: &mut Vec<u8>| bytes.extend(&batch(5, 1)[..size / 2]);
     assert!(!is_incomplete_after(&tear_next));
     // A power cut can leave later writes, and lose earlier ones that nobody waited for.
@@ -241,6 +253,14 @@ fn a_replay_leaves_alone_what_a_broker_without_a_journal_has_done() {
         log.truncate_to(2).unwrap();
         append_all(log, 7);
     };
+    let overwrite_in_new_segment = |_: &LogManager, log: &Arc<Log>| {
+        log.truncate_to(2).unwrap();
+        log.set_config(LogConfig {
+            segment_bytes: 2 * batch(0, 1).len() as u32,
+            ..LogConfig::default()
+        });
+        append_all(log, 7);
+    };
     let truncate_and_stop = |logs: &LogManager, log: &Arc<Log>| {
         log.truncate_to(2).unwrap();
         logs.close(1).unwrap();
@@ -253,8 +273,9 @@ fn a_replay_leaves_alone_what_a_broker_without_a_journal_has_done() {
         append_all(&create(logs, 0, 2), 0);
     };
     type Work = fn(&LogManager, &Arc<Log>);
-    let cases: [(Work, &[i64]); 3] = [
+    let cases: [(Work, &[i64]); 4] = [
         (overwrite, &[0, 1, 7]),
+        (overwrite_in_new_segment, &[0, 1, 7]),
         (truncate_and_stop, &[0, 1]),
         (replace_topic, &[0]),
     ];

@@ -288,6 +288,7 @@ impl ClusterImage {
         self.partition_count -= topic.partitions.len();
         for partition in &topic.partitions {
             Arc::make_mut(&mut self.loads).remove(partition.staying_replicas());
+            self.note_deposed(partition.leader);
         }
         self.change_collisions(&topic.name, |same| same.retain(|name| *name != topic.name));
         let resource = ConfigResource::topic(topic.name.clone());
@@ -397,11 +398,15 @@ impl ClusterImage {
             loads.remove(old.staying_replicas());
             loads.add(new.staying_replicas());
         }
-        if let Some(broker) = deposed {
-            Arc::make_mut(&mut self.depositions).add(broker, self.offset);
-        }
+        self.note_deposed(deposed);
         delta.add_partition(TopicId(record.topic_id), record.partition_id);
         Ok(())
+    }
+
+    fn note_deposed(&mut self, leader: Option<BrokerId>) {
+        if let Some(broker) = leader {
+            Arc::make_mut(&mut self.depositions).add(broker, self.offset);
+        }
     }
 
     /// The topic that a record names, for changing it; it is copied if an earlier image shares it.

@@ -8,6 +8,7 @@ use super::super::heartbeat::{
     BrokerControlState, BrokerHeartbeat, HeartbeatReply, broker_heartbeat,
 };
 use super::super::liveness::{BrokerLiveness, LivenessConfig};
+use super::super::records::RemoveTopicRecord;
 use super::*;
 
 const SESSION_MS: i64 = 9000;
@@ -95,6 +96,9 @@ fn a_reply_names_the_last_change_that_took_a_leadership_from_the_broker() {
     for id in [2, 3] {
         assert!(named(&later, id) < led.offset(), "{id} has lost none");
     }
+    let topic_id = later.topic("t").expect("the topic").id.0;
+    let deleted = apply(&later, &[RemoveTopicRecord { topic_id }.into()]);
+    assert_eq!(named(&deleted, 2), deleted.offset());
 
     let empty = ClusterImage::empty(Arc::clone(later.cluster_id()));
     let loaded = empty.apply(&later.to_records(), later.offset(), later.epoch());

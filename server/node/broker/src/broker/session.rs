@@ -35,13 +35,15 @@ pub(super) async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLife
 /// Reports to partitions until when the controllers cannot have fenced this broker without its knowing, and to
 /// `is_cut_off` whether any leader is.
 async fn report_end(broker: &Broker, lifecycle: &BrokerLifecycle, is_cut_off: watch::Sender<bool>) {
-    let mut session_end = lifecycle.session_end();
+    let (mut session_end, mut outdated_at) = (lifecycle.session_end(), lifecycle.outdated_at());
     let timeout_ms = broker.config.current().broker_session_timeout_ms.into();
     let mut was_expired = false;
     loop {
         let now = clock::now();
-        let end = session_end.borrow_and_update().unwrap_or(now);
-        broker.replicas.context().set_session(end, timeout_ms);
+        let unfenced_until = session_end.borrow_and_update().unwrap_or(now);
+        let outdated = *outdated_at.borrow_and_update();
+        let end = outdated.map_or(unfenced_until, |at| at.min(unfenced_until));
+        (broker.replicas.context()).set_session(end, unfenced_until, timeout_ms);
         let is_expired = end <= now;
         let cut_off = if is_expired {
             broker.replicas.wake_cut_off_leaders()
@@ -63,6 +65,7 @@ async fn report_end(broker: &Broker, lifecycle: &BrokerLifecycle, is_cut_off: wa
             changed = session_end.changed() => if changed.is_err() {
                 return;
             },
+            Ok(()) = outdated_at.changed() => {}
             () = sleep_until(if is_expired { now + CHECK_INTERVAL } else { end }) => {}
         }
     }

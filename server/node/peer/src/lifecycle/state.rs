@@ -12,6 +12,9 @@ const FIRST_POLL_MS: i64 = 10;
 const FIRST_SHUTDOWN_POLL_MS: i64 = 50;
 /// Doublings after which a backoff grows no more, whatever its limit.
 const MAX_DOUBLINGS: u32 = 20;
+/// For how long a broker that has been told of a lost leadership still goes by its metadata. It normally has the
+/// change within milliseconds.
+const METADATA_GRACE_MS: i64 = 1000;
 
 /// Where a broker is in its life, under Kafka's names and with the numbers of Kafka's metric `BrokerState`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -55,6 +58,14 @@ pub struct HeartbeatAnswer {
     pub deposed_offset: Option<i64>,
 }
 
+/// A change of leader that the controller has named, and that the broker has not applied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct MissedChange {
+    offset: i64,
+    /// When the broker was first told that it lacks such a change.
+    told_ms: i64,
+}
+
 /// Why a broker cannot start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the broker's registration with the controller did not succeed within {0} ms")]
@@ -83,8 +94,7 @@ pub struct Lifecycle {
     sent_ms: i64,
     /// When the last request was sent whose answer says that this broker is registered and not fenced.
     last_success_ms: Option<i64>,
-    /// The same for a later answer, which counts once the broker has applied the metadata up to this offset.
-    held_success: Option<(i64, i64)>,
+    missed: Option<MissedChange>,
     is_superseded: bool,
 }
 
@@ -105,7 +115,7 @@ impl Lifecycle {
             polls: 0,
             sent_ms: now_ms,
             last_success_ms: None,
-            held_success: None,
+            missed: None,
             is_superseded: false,
         }
     }
@@ -173,12 +183,15 @@ impl Lifecycle {
     /// The end of the session: the session timeout after the last accepted heartbeat was sent. Until then the
     /// controller cannot have fenced this broker without its knowing. After that, others may lead its partitions, so it
     /// has to go by their followers. `None` while it is fenced or not registered.
-    ///
-    /// A heartbeat counts only once the broker has learnt of every leadership that it had lost by then. Heartbeats may
-    /// get through while the metadata does not.
     pub(crate) fn session_end_ms(&self) -> Option<i64> {
         self.last_success_ms
             .map(|sent| sent.saturating_add(self.settings.session_timeout_ms))
+    }
+
+    /// When the broker has to go by its followers although its session may last, because its metadata lacks a
+    /// leadership that it has lost. Heartbeats may get through while the metadata does not.
+    pub(crate) fn outdated_at_ms(&self) -> Option<i64> {
+        self.missed.map(|missed| missed.told_ms + METADATA_GRACE_MS)
     }
 
     /// Whether another run took this one's place before it came to run.
@@ -206,24 +219,16 @@ impl Lifecycle {
     pub(crate) fn on_metadata_offset(&mut self, offset: i64, now_ms: i64) {
         let had_seen_registration = self.has_seen_registration();
         self.metadata_offset = self.metadata_offset.max(offset);
-        self.count_held_success();
+        let has_caught_up = self.missed.take_if(|it| it.offset <= offset).is_some();
+        if has_caught_up && self.session_end_ms() <= Some(now_ms) {
+            self.on_change_to_report(now_ms);
+        }
         if self.state == BrokerState::Starting
             && !had_seen_registration
             && self.has_seen_registration()
         {
             self.make_due(now_ms);
         }
-    }
-
-    fn count_held_success(&mut self) {
-        let is_applied = |(_, offset): &mut (i64, i64)| *offset <= self.metadata_offset;
-        if let Some((sent_ms, _)) = self.held_success.take_if(is_applied) {
-            self.last_success_ms = Some(sent_ms);
-        }
-    }
-
-    fn end_session(&mut self) {
-        (self.last_success_ms, self.held_success) = (None, None);
     }
 
     /// The broker is ready to lead and to serve.
@@ -265,12 +270,7 @@ impl Lifecycle {
 
     pub fn on_heartbeat(&mut self, answer: HeartbeatAnswer, now_ms: i64) {
         let has_unsent_change = self.on_success();
-        if answer.is_fenced {
-            self.end_session();
-        } else {
-            self.held_success = Some((self.sent_ms, answer.deposed_offset.unwrap_or(i64::MIN)));
-            self.count_held_success();
-        }
+        self.renew_session(answer, now_ms);
         let before = self.state;
         if self.state == BrokerState::Starting && answer.is_caught_up {
             self.state = BrokerState::Recovery;
@@ -308,6 +308,18 @@ impl Lifecycle {
             };
     }
 
+    /// A session that has ended begins again only once the broker knows what it has lost meanwhile.
+    fn renew_session(&mut self, answer: HeartbeatAnswer, now_ms: i64) {
+        let unapplied = (answer.deposed_offset).filter(|offset| *offset > self.metadata_offset);
+        let told_ms = self.missed.map_or(now_ms, |missed| missed.told_ms);
+        self.missed = unapplied.map(|offset| MissedChange { offset, told_ms });
+        if answer.is_fenced {
+            self.last_success_ms = None;
+        } else if unapplied.is_none() || self.session_end_ms() > Some(now_ms) {
+            self.last_success_ms = Some(self.sent_ms);
+        }
+    }
+
     /// The controller refused the request that was on its way, or it was lost.
     pub fn on_failure(&mut self, now_ms: i64) {
         let has_unsent_change = std::mem::take(&mut self.has_unsent_change);
@@ -332,7 +344,7 @@ impl Lifecycle {
             self.is_superseded = true;
             self.state = BrokerState::ShuttingDown;
         }
-        self.end_session();
+        self.last_success_ms = None;
         self.on_failure(now_ms);
     }
 

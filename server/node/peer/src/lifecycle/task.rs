@@ -51,6 +51,7 @@ pub struct BrokerLifecycle {
     wake: Notify,
     state: watch::Sender<BrokerState>,
     session_end: watch::Sender<Option<Instant>>,
+    outdated_at: watch::Sender<Option<Instant>>,
     /// Why the registration was refused last.
     refusal: Mutex<Arc<str>>,
     started: Instant,
@@ -78,6 +79,7 @@ impl BrokerLifecycle {
         Arc::new(BrokerLifecycle {
             state: watch::Sender::new(lifecycle.state()),
             session_end: watch::Sender::new(None),
+            outdated_at: watch::Sender::new(None),
             lifecycle: Mutex::new(lifecycle),
             wake: Notify::new(),
             refusal: Mutex::new("no controller answered".into()),
@@ -103,6 +105,11 @@ impl BrokerLifecycle {
     /// See `Lifecycle::session_end_ms`; with word of each change.
     pub fn session_end(&self) -> watch::Receiver<Option<Instant>> {
         self.session_end.subscribe()
+    }
+
+    /// See `Lifecycle::outdated_at_ms`; with word of each change.
+    pub fn outdated_at(&self) -> watch::Receiver<Option<Instant>> {
+        self.outdated_at.subscribe()
     }
 
     /// Waits until no controller has taken a heartbeat for a session, or until this broker is fenced: others may lead then
@@ -134,11 +141,13 @@ impl BrokerLifecycle {
         let mut lifecycle = self.lifecycle.lock();
         let result = notify(&mut lifecycle, self.now_ms());
         let now = lifecycle.state();
-        let end = lifecycle.session_end_ms().map(|ms| self.instant(ms));
-        self.session_end.send_if_modified(|known| {
-            let before = std::mem::replace(known, end);
-            before != end
-        });
+        for (sender, ms) in [
+            (&self.outdated_at, lifecycle.outdated_at_ms()),
+            (&self.session_end, lifecycle.session_end_ms()),
+        ] {
+            let time = ms.map(|ms| self.instant(ms));
+            sender.send_if_modified(|known| std::mem::replace(known, time) != time);
+        }
         self.state.send_if_modified(|state| {
             let before = std::mem::replace(state, now);
             if before != now {

@@ -203,31 +203,40 @@ fn a_broker_without_an_answered_heartbeat_for_a_session_may_be_fenced() {
     assert_eq!(lifecycle.session_end_ms(), Some(17_210));
 }
 
-#[test]
-fn a_heartbeat_counts_once_the_broker_knows_of_the_leaderships_that_it_has_lost() {
-    let mut lifecycle = running();
-    let beat = |lifecycle: &mut Lifecycle, now_ms, deposed_offset, is_fenced| {
-        assert!(lifecycle.next(now_ms).is_some());
-        let answer = HeartbeatAnswer {
-            deposed_offset: Some(deposed_offset),
-            ..answer(true, is_fenced, false)
-        };
-        lifecycle.on_heartbeat(answer, now_ms);
-        lifecycle.session_end_ms()
+/// Answers a heartbeat of an unfenced broker. Returns when its session ends, and when its metadata counts as outdated.
+fn name_deposition(lifecycle: &mut Lifecycle, now_ms: i64, offset: i64) -> [Option<i64>; 2] {
+    assert!(lifecycle.next(now_ms).is_some());
+    let answer = HeartbeatAnswer {
+        deposed_offset: Some(offset),
+        ..answer(true, false, false)
     };
-    lifecycle.on_metadata_offset(70, 0);
-    assert_eq!(beat(&mut lifecycle, 2000, 70, false), Some(11_000));
-    assert_eq!(beat(&mut lifecycle, 4000, 90, false), Some(11_000));
-    assert_eq!(beat(&mut lifecycle, 6000, 90, false), Some(11_000));
-    lifecycle.on_metadata_offset(89, 6100);
-    assert_eq!(lifecycle.session_end_ms(), Some(11_000));
-    lifecycle.on_metadata_offset(90, 6200);
-    assert_eq!(lifecycle.session_end_ms(), Some(15_000));
+    lifecycle.on_heartbeat(answer, now_ms);
+    [lifecycle.session_end_ms(), lifecycle.outdated_at_ms()]
+}
 
-    assert_eq!(beat(&mut lifecycle, 8000, 95, false), Some(15_000));
-    assert_eq!(beat(&mut lifecycle, 10_000, 99, true), None);
-    lifecycle.on_metadata_offset(99, 10_000);
-    assert_eq!(lifecycle.session_end_ms(), None, "it was fenced since");
+#[test]
+fn metadata_that_lacks_a_lost_leadership_is_outdated_after_a_second() {
+    let lifecycle = &mut running();
+    lifecycle.on_metadata_offset(70, 0);
+    assert_eq!(name_deposition(lifecycle, 2000, 70), [Some(11_000), None]);
+    let first = name_deposition(lifecycle, 4000, 80);
+    assert_eq!(first, [Some(13_000), Some(5000)]);
+    let second = name_deposition(lifecycle, 6000, 90);
+    assert_eq!(second, [Some(15_000), Some(5000)]);
+    lifecycle.on_metadata_offset(89, 6100);
+    assert_eq!(lifecycle.outdated_at_ms(), Some(5000));
+    lifecycle.on_metadata_offset(90, 6200);
+    assert_eq!(lifecycle.outdated_at_ms(), None);
+    assert_eq!(lifecycle.due_ms(), Some(8000));
+}
+
+#[test]
+fn a_session_that_has_ended_begins_again_when_the_lost_leaderships_are_known() {
+    let lifecycle = &mut running();
+    assert_eq!(name_deposition(lifecycle, 20_000, 90)[0], Some(9000));
+    assert_eq!(name_deposition(lifecycle, 22_000, 90)[0], Some(9000));
+    lifecycle.on_metadata_offset(90, 22_100);
+    assert_eq!(name_deposition(lifecycle, 22_100, 90), [Some(31_100), None]);
 }
 
 #[test]

@@ -190,9 +190,9 @@ impl Disk {
     }
 
     /// The files that a process has written to, closed before the writeback, and opened again. Had the writeback failed
-    /// in between, the kernel could have forgotten it. Those of deleted logs are left out.
+    /// in between, the kernel could have forgotten it. The last second of a deleted log is left out.
     pub fn take_unwatched_writes(&self) -> Vec<PathBuf> {
-        Vec::from_iter(std::mem::take(&mut self.state().unwatched))
+        Vec::from_iter(std::mem::take(&mut self.state().unwatched).into_keys())
     }
 
     /// Whether the file has `bytes` at `position` after a power cut that loses all that is not synced.

@@ -18,6 +18,9 @@ use super::faults::Faults;
 use super::model::{Entry, Listing, Model};
 use super::space::Capacity;
 
+/// For so long before its folder is renamed, a deleted log may be closed on a slow disk.
+const DELETION_MS: u64 = 1000;
+
 /// An open file or directory.
 #[derive(Debug, Clone)]
 pub(super) struct Descriptor {
@@ -42,8 +45,8 @@ pub(super) struct State {
     pub(super) opened: BTreeSet<InodeId>,
     /// What it has written to.
     pub(super) written: BTreeSet<InodeId>,
-    /// See [`super::Disk::take_unwatched_writes`].
-    pub(super) unwatched: BTreeSet<PathBuf>,
+    /// See [`super::Disk::take_unwatched_writes`]. With the time at which each was first opened again.
+    pub(super) unwatched: BTreeMap<PathBuf, u64>,
     pub(super) detached: BTreeSet<PathBuf>,
     pub(super) power_cuts: u64,
 }
@@ -59,7 +62,7 @@ impl State {
             descriptors: BTreeMap::new(),
             opened: BTreeSet::new(),
             written: BTreeSet::new(),
-            unwatched: BTreeSet::new(),
+            unwatched: BTreeMap::new(),
             detached: BTreeSet::new(),
             power_cuts: 0,
         }
@@ -92,7 +95,7 @@ impl State {
         let was_unwatched = self.has_unwatched_write(path)?;
         let file = options.open(&real)?;
         if was_unwatched && file.metadata()?.len() > 0 {
-            self.unwatched.insert(path.to_owned());
+            (self.unwatched.entry(path.to_owned())).or_insert_with(crate::now_ms);
         }
         let id = match self.model.find(path) {
             Some(id) => id,
@@ -209,7 +212,8 @@ impl State {
             self.model.rename(from, to);
         }
         if to.to_string_lossy().ends_with("-delete") {
-            self.unwatched.retain(|path| !path.starts_with(from));
+            let closed_ms = crate::now_ms().saturating_sub(DELETION_MS);
+            (self.unwatched).retain(|path, ms| !path.starts_with(from) || *ms < closed_ms);
         }
         Ok(())
     }

@@ -170,11 +170,11 @@ fn requests_in_flight_are_bounded() {
     let served = Served::paused(NetworkConfig::default());
     let mut client = served.connect();
     let ids = client.send(&[Ask::Park; 1000]);
-    until("some are handled", || served.handled().len() >= 128);
+    until("some are handled", || served.handled().len() >= 512);
     let mut other = served.connect();
     other.send(&[Ask::Answer]);
     other.receive();
-    assert_eq!(served.handled().len(), 129);
+    assert_eq!(served.handled().len(), 513);
     served.open_gate();
     assert_eq!(client.receive_many(1000), ids);
 }

@@ -34,7 +34,6 @@ pub struct ReplicaContext {
     settings: ArcSwap<ReplicaSettings>,
     /// When the broker's session with the controller expires, in ms after `started`.
     session_end_ms: AtomicI64,
-    unfenced_until_ms: AtomicI64,
     session_timeout_ms: AtomicI64,
     may_have_successors: AtomicBool,
     /// For each leader, when the last fetch that it has answered was sent. Updated only without a session.
@@ -64,7 +63,6 @@ impl ReplicaContext {
             image: ArcSwap::from_pointee(ClusterImage::empty("")),
             settings: ArcSwap::default(),
             session_end_ms: AtomicI64::new(i64::MAX),
-            unfenced_until_ms: AtomicI64::new(i64::MAX),
             session_timeout_ms: AtomicI64::new(0),
             may_have_successors: AtomicBool::new(false),
             fetched_ms: Mutex::default(),
@@ -111,24 +109,15 @@ impl ReplicaContext {
     }
 
     /// Sets the time until which the controller has confirmed this broker's session. After it, the
-    /// controller may have elected other leaders. It may have fenced the broker after `unfenced_until`,
-    /// which is later only if the broker's metadata is outdated.
+    /// controller may have fenced the broker and elected other leaders.
     ///
     /// A leader with followers then [goes by them](crate::state::confirmation), and counts one as lost after
     /// `timeout_ms` of silence. Nothing is refused before the first call.
-    pub fn set_session(&self, end: Instant, unfenced_until: Instant, timeout_ms: i64) {
+    pub fn set_session(&self, end: Instant, timeout_ms: i64) {
         self.session_timeout_ms.store(timeout_ms, Ordering::Relaxed);
-        for (field, time) in [
-            (&self.unfenced_until_ms, unfenced_until),
-            (&self.session_end_ms, end),
-        ] {
-            let ms = time.saturating_duration_since(self.started).as_millis();
-            field.store(i64::try_from(ms).unwrap_or(i64::MAX), Ordering::Release);
-        }
-    }
-
-    pub(super) fn may_be_fenced(&self) -> bool {
-        self.now_ms() >= self.unfenced_until_ms.load(Ordering::Acquire)
+        let end_ms = end.saturating_duration_since(self.started).as_millis();
+        let end_ms = i64::try_from(end_ms).unwrap_or(i64::MAX);
+        self.session_end_ms.store(end_ms, Ordering::Release);
     }
 
     /// The end given to [`set_session`](Self::set_session), if any.

@@ -45,8 +45,7 @@ impl Partition {
         (self.evidence.lock().confirmations).on_fetch(follower, leader_epoch, answered_ms);
     }
 
-    /// Nobody else can lead while the broker has its session, or if there is no other replica. A leader that is
-    /// alone in its ISR is replaced only after its broker was fenced.
+    /// Nobody else can lead while the broker has its session, or if there is no other replica.
     fn standing(&self, view: &PartitionView) -> Standing {
         if !view.leads_followers() || !self.context.is_session_expired() {
             return Standing::Confirmed;
@@ -57,9 +56,6 @@ impl Partition {
             confirmations,
             ..
         } = &mut *evidence;
-        if members.followers.is_empty() && !self.context.may_be_fenced() {
-            return Standing::Confirmed;
-        }
         for idle in &*self.idle_followers.lock() {
             confirmations.on_idle_fetch(idle.replica, idle.last_fetch().answered_ms);
         }

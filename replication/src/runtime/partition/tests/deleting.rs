@@ -189,9 +189,7 @@ async fn a_follower_without_a_session_serves_consumers_only_while_its_leader_ans
         ..read_request(0)
     };
     assert!(fixture.partition.read(request, "").is_ok());
-    fixture
-        .context
-        .set_session(clock::now(), clock::now(), 9000);
+    fixture.context.set_session(clock::now(), 9000);
     let refused = fixture.partition.read(request, "");
     assert!(matches!(refused, Err(PartitionError::NotLeader { .. })));
 

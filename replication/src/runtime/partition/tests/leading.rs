@@ -340,7 +340,7 @@ fn a_leader_whose_session_has_expired_answers_for_nothing_alone() {
         served.expect("served");
     }
     let now = tokio::time::Instant::now();
-    fixture.context.set_session(now, now, 600_000);
+    fixture.context.set_session(now, 600_000);
     for acks in [Acks::None, Acks::Leader] {
         assert!(matches!(
             fixture.append(1, acks),
@@ -362,18 +362,10 @@ fn a_leader_whose_session_has_expired_answers_for_nothing_alone() {
     // It is committed only if the in-sync replicas follow this leader still.
     let appended = fixture.append(1, Acks::All).expect("appended");
     assert!(appended.commit.is_some(), "not by itself");
-    let later = now + Duration::from_secs(600);
-    fixture.context.set_session(now, later, 600_000);
-    assert!(latest(&fixture).is_err(), "its metadata is outdated");
-    fixture.context.set_session(later, later, 600_000);
+    fixture
+        .context
+        .set_session(now + Duration::from_secs(600), 600_000);
     assert!(fixture.append(1, Acks::Leader).is_ok());
-
-    // Only a fence can have ended the leadership of a replica that is alone in the ISR.
-    let fixture = Fixture::leading(1, &[B1]);
-    fixture.context.set_session(now, later, 600_000);
-    assert!(latest(&fixture).is_ok());
-    fixture.context.set_session(now, now, 600_000);
-    assert!(latest(&fixture).is_err());
 
     // Nobody else can lead what has one replica.
     let fixture = Fixture::new(1);
@@ -381,7 +373,7 @@ fn a_leader_whose_session_has_expired_answers_for_nothing_alone() {
         replicas: vec![B1],
         ..leadership(Some(B1), 1, 1, &[B1])
     });
-    fixture.context.set_session(now, now, 600_000);
+    fixture.context.set_session(now, 600_000);
     assert!(fixture.append(1, Acks::Leader).is_ok());
     assert!(latest(&fixture).is_ok());
 }

@@ -32,7 +32,7 @@ pub(super) async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLife
     }
 }
 
-/// Reports to partitions until when the controllers cannot have fenced this broker without its knowing, and to
+/// Reports to partitions until when the controllers cannot have replaced this broker without its knowing, and to
 /// `is_cut_off` whether any leader is.
 async fn report_end(broker: &Broker, lifecycle: &BrokerLifecycle, is_cut_off: watch::Sender<bool>) {
     let (mut session_end, mut outdated_at) = (lifecycle.session_end(), lifecycle.outdated_at());
@@ -40,10 +40,9 @@ async fn report_end(broker: &Broker, lifecycle: &BrokerLifecycle, is_cut_off: wa
     let mut was_expired = false;
     loop {
         let now = clock::now();
-        let unfenced_until = session_end.borrow_and_update().unwrap_or(now);
-        let outdated = *outdated_at.borrow_and_update();
-        let end = outdated.map_or(unfenced_until, |at| at.min(unfenced_until));
-        (broker.replicas.context()).set_session(end, unfenced_until, timeout_ms);
+        let end = session_end.borrow_and_update().unwrap_or(now);
+        let end = end.min(outdated_at.borrow_and_update().unwrap_or(end));
+        broker.replicas.context().set_session(end, timeout_ms);
         let is_expired = end <= now;
         let cut_off = if is_expired {
             broker.replicas.wake_cut_off_leaders()

@@ -71,11 +71,12 @@ fn assert_has(text: &str, claims: &[String]) {
 
 const APPLICATIONS: [&str; 2] = ["`application-java`", "`application-librdkafka`"];
 
-/// With the client that gives the smaller saving.
-fn application_cpu() -> String {
+/// With both clients.
+fn application_rate() -> String {
     let table = Section::of(BENCHMARKS, "An application");
-    let [java, librdkafka] = APPLICATIONS.map(|name| table.ratio(name, 2));
-    format!("{:.0} % less CPU", 100.0 * (1.0 - java.max(librdkafka)))
+    let is_higher = APPLICATIONS.iter().all(|name| table.ratio(name, 3) > 1.0);
+    assert!(is_higher, "Apache Kafka holds a higher rate");
+    "holds a higher rate".to_owned()
 }
 
 fn failover() -> String {
@@ -92,7 +93,7 @@ fn failover() -> String {
 
 #[test]
 fn the_readme_has_only_performance_figures_that_were_measured() {
-    let claims = [application_cpu(), failover()];
+    let claims = [application_rate(), failover()];
     let Section(mut text) = Section::of("README.md", "Performance");
     assert_has(&text, &claims);
 

@@ -28,9 +28,12 @@ fn controllers_apart_from_brokers_elect_another_when_the_active_one_ends() {
     };
     let options = ClusterOptions::new().shape(shape);
     for_each_cluster(&options, |cluster| {
-        let before = cluster.quorum(1).unwrap();
+        // A controller that missed the first election is an observer until it has become a voter.
+        let before = eventually(Cluster::PATIENCE, "only the brokers observe", || {
+            let now = cluster.quorum(1).unwrap();
+            now.observers.keys().eq(&[1, 2]).then_some(now)
+        });
         assert!(before.voters.keys().eq(&[3001, 3002, 3003]), "{before:?}");
-        assert!(before.observers.keys().eq(&[1, 2]), "{before:?}");
         cluster.kill(before.leader).unwrap();
         let after = eventually(Cluster::PATIENCE, "another active controller", || {
             let now = cluster.quorum(1).ok()?;

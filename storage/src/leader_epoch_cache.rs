@@ -27,7 +27,9 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::{RwLock, RwLockUpgradableReadGuard};
 
-use crate::checkpoint::{Durability, read_leader_epochs, sync_leader_epochs, write_leader_epochs};
+use crate::checkpoint::{
+    Durability, LeaderEpochs, read_leader_epochs, sync_leader_epochs, write_leader_epochs,
+};
 use crate::errors::StorageError;
 use crate::types::LeaderEpoch;
 
@@ -53,6 +55,10 @@ pub(crate) struct LeaderEpochCache {
     file_is_unsynced: bool,
     /// Whether an epoch may begin at an offset that no batch has.
     pub(crate) has_starts_in_gaps: bool,
+    /// Whether the file that was read had a checksum.
+    pub(crate) was_sealed: bool,
+    /// The latest epoch, if the start has learnt it from the last batch alone.
+    pub(crate) unconfirmed: Option<EpochEntry>,
 }
 
 impl LeaderEpochCache {
@@ -67,9 +73,12 @@ impl LeaderEpochCache {
             file_starts_early: false,
             file_is_unsynced: false,
             has_starts_in_gaps: false,
+            was_sealed: false,
+            unconfirmed: None,
         };
         match read_leader_epochs(partition_dir) {
-            Ok(entries) => {
+            Ok(LeaderEpochs { entries, is_sealed }) => {
+                cache.was_sealed = is_sealed;
                 for (epoch, start_offset) in entries.into_iter().filter(|(epoch, _)| *epoch >= 0) {
                     cache.insert(EpochEntry {
                         epoch,

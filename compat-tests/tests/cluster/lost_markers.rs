@@ -305,7 +305,7 @@ fn offsets_in_a_transaction_keep_their_outcome() {
 }
 
 #[test]
-fn a_broker_that_gets_a_lost_segment_back_names_the_replicas_to_copy_again() {
+fn a_replica_that_copied_a_stand_in_marker_copies_the_log_again_once_the_lost_segment_is_back() {
     for_highwater_cluster(&options(), |cluster| {
         let mut application = Application::start(cluster, "t", 1, false);
         set_topic_config(cluster, "t", "segment.bytes", "1048576");
@@ -328,13 +328,6 @@ fn a_broker_that_gets_a_lost_segment_back_names_the_replicas_to_copy_again() {
         assert_eq!(application.aborted(cluster), [0]);
         reassign(cluster, "t", &[1, 2]);
         cluster.wait_for_partition("t", 0, "a second replica", |view| view.isr.len() == 2);
-        let report = |cluster: &Cluster| {
-            let log = cluster.node(1).unwrap().log();
-            log.lines()
-                .find(|line| line.contains("must be copied again"))
-                .map(str::to_owned)
-        };
-        assert_eq!(report(cluster), None);
 
         cluster.stop(1).unwrap();
         std::fs::write(&with_marker, backup).unwrap();
@@ -347,16 +340,12 @@ fn a_broker_that_gets_a_lost_segment_back_names_the_replicas_to_copy_again() {
             });
         };
         elect(cluster, [1, 2]);
-        let line = report(cluster).expect("a report");
-        assert!(
-            line.contains("t-0") && line.contains("brokers=[2]"),
-            "{line}"
-        );
-
-        // What the report asks for makes the replicas agree.
-        cluster.stop(2).unwrap();
-        std::fs::remove_dir_all(cluster.data(2).unwrap().join("t-0")).unwrap();
-        cluster.start_again(2).unwrap();
+        eventually(Cluster::PATIENCE, "broker 2 copies the log again", || {
+            let log = cluster.node(2).unwrap().log();
+            log.contains("has got a lost segment back").then_some(())
+        });
+        // Its acknowledgement shows that the copy is complete, or that it has left the ISR.
+        produce_all(&mut cluster.connect(1).unwrap(), "t", "last");
         elect(cluster, [2, 1]);
         assert!(application.aborted(cluster).is_empty());
     });

@@ -10,6 +10,7 @@ mod changing_voters;
 mod compaction;
 mod controller_quorum;
 mod controller_requests;
+mod damage;
 mod dead_letters;
 mod deleted_records;
 mod disks;

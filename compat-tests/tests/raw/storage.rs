@@ -84,22 +84,22 @@ const DAMAGES: &[Damage] = &[
     },
     Damage {
         name: "length-zero",
-        left: 2,
-        act: |b, t, size| overwrite(&file(b, t, ".log"), position(size, 2) + 8, &[0; 4]),
+        left: 4,
+        act: |b, t, size| overwrite(&file(b, t, ".log"), position(size, 4) + 8, &[0; 4]),
     },
     Damage {
         name: "length-huge",
-        left: 2,
+        left: 4,
         act: |b, t, size| {
-            let at = position(size, 2) + 8;
+            let at = position(size, 4) + 8;
             overwrite(&file(b, t, ".log"), at, &i32::MAX.to_be_bytes());
         },
     },
     Damage {
         name: "length-negative",
-        left: 2,
+        left: 4,
         act: |b, t, size| {
-            let at = position(size, 2) + 8;
+            let at = position(size, 4) + 8;
             overwrite(&file(b, t, ".log"), at, &(-5_i32).to_be_bytes());
         },
     },
@@ -162,7 +162,7 @@ fn offsets(connection: &mut Connection, topic: &str) -> Vec<(i64, i64)> {
 }
 
 #[test]
-fn damaged_logs_are_truncated_at_the_first_bad_byte_and_rebuilt() {
+fn logs_with_a_damaged_end_are_truncated_and_rebuilt() {
     // The journal would mend the segments.
     let options = BrokerOptions::new().set("log.flush.acks.all", false);
     for_each_broker_with(&options, |broker| {

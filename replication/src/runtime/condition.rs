@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use highwater_storage::BrokerId;
+use highwater_storage::log::DamagedBatches;
 
-/// What keeps a replica from appending or fetching. The texts are errors.
+/// What keeps a replica from appending, fetching, serving or compacting. The texts are errors.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
     /// In this log directory.
@@ -18,6 +19,9 @@ pub enum Obstacle {
     FetchFails(String),
     /// It answers with an error, or with damaged records.
     FetchRefused(String),
+    /// The first of the log's damage.
+    Damaged(DamagedBatches),
+    CompactionFails(String),
 }
 
 /// The state of one replica on this broker.

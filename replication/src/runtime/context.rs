@@ -19,6 +19,7 @@ use super::flush_queues::FlushQueues;
 use super::follower_disks::FollowerDisks;
 use super::journal_rounds::JournalRounds;
 use super::metrics::ReplicationMetrics;
+use super::repairs::Repairs;
 use super::settings::ReplicaSettings;
 use super::throttle::Throttle;
 use super::traffic::TrafficByTopic;
@@ -45,6 +46,7 @@ pub struct ReplicaContext {
     flushes: Arc<FlushQueues>,
     pub(super) rounds: Arc<JournalRounds>,
     pub(super) follower_disks: FollowerDisks,
+    pub(super) repairs: Arc<Repairs>,
     metrics: ReplicationMetrics,
     pub(super) traffic: TrafficByTopic,
     pub(super) watch_groups: WatchGroups,
@@ -73,6 +75,7 @@ impl ReplicaContext {
             flushes: Arc::default(),
             rounds: Arc::default(),
             follower_disks: FollowerDisks::default(),
+            repairs: Arc::default(),
             metrics: ReplicationMetrics::default(),
             traffic: TrafficByTopic::default(),
             watch_groups: WatchGroups::default(),

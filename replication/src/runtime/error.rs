@@ -75,6 +75,9 @@ pub enum PartitionError {
     /// The replica's log directory has failed, or its log could not be opened.
     #[error("the partition is offline: {0}")]
     Offline(String),
+    /// The batches are damaged, and another replica may have a sound copy.
+    #[error("{0}; they are being repaired")]
+    BeingRepaired(String),
     /// Records of a topic that is only compacted cannot be deleted.
     #[error("the topic's cleanup.policy does not allow deleting records")]
     DeletionNotAllowed,

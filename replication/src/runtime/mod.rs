@@ -6,6 +6,7 @@
 //! | [`replica_manager`] | creates and deletes partitions and gives them their roles, as the metadata says |
 //! | [`partition`] | one replica: its log, its state machine, and the lock that keeps the two in step |
 //! | [`fetcher`] | the tasks that copy records from the leaders on other brokers |
+//! | [`repairs`] | the task that mends damaged batches with copies from other replicas |
 //! | [`alter_partition`] | the task that sends ISR proposals to the controller |
 //! | [`offset_watch`] | the lists of requests that wait for an offset (Kafka's purgatory) |
 //!
@@ -58,6 +59,7 @@ pub mod offset_watch;
 pub mod outage;
 pub mod partition;
 pub mod read;
+pub mod repairs;
 pub mod replica_manager;
 pub mod settings;
 mod stored_log_start;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use highwater_storage::record_batch::Batches;
-use highwater_storage::{AbortedTxn, BrokerId, LeaderEpoch, LogRead, TimestampedOffset};
+use highwater_storage::{AbortedTxn, BrokerId, LeaderEpoch, LogRead, ReadError, TimestampedOffset};
 
 use super::error::PartitionError;
 use super::low_watermark_wait::LowWatermarkWait;
@@ -38,8 +38,8 @@ pub struct PartitionReadRequest {
     /// The epoch of the last record that the reader has.
     pub last_fetched_epoch: Option<LeaderEpoch>,
     pub isolation: ReadIsolation,
-    /// Whether the read may wait for the disk. If not, records that are not in the page cache are
-    /// left out and [`PartitionRead::is_cold`] is set.
+    /// Whether the read may wait for the disk. If not, records that are not in the page cache, or
+    /// take long to check, are left out and [`PartitionRead::is_cold`] is set.
     pub may_wait: bool,
 }
 
@@ -110,6 +110,15 @@ impl Partition {
     /// # Errors
     /// Fencing by epoch, another leader, an offset out of range, or a failure to read.
     pub fn read(
+        &self,
+        request: PartitionReadRequest,
+        client_rack: &str,
+    ) -> Result<PartitionRead, PartitionError> {
+        (self.read_or_redirect(request, client_rack))
+            .map_err(|error| self.unless_repairable(error, request.fetch_offset))
+    }
+
+    pub(super) fn read_or_redirect(
         &self,
         request: PartitionReadRequest,
         client_rack: &str,
@@ -293,6 +302,7 @@ impl Partition {
         let log = self.log();
         let upper_bound = self.upper_bound(isolation);
         let check_available = || self.check_end_available(&view, isolation);
+        let failed = |error: ReadError| self.unless_repairable(error.into(), 0);
         let at = |offset, leader_epoch| TimestampedOffset {
             offset,
             timestamp: -1,
@@ -309,11 +319,13 @@ impl Partition {
                 Some(at(offset, log.epoch_for_offset(offset)))
             }
             OffsetQuery::MaxTimestamp => {
-                let found = log.offset_of_max_timestamp(upper_bound)?;
+                let found = log.offset_of_max_timestamp(upper_bound).map_err(failed)?;
                 found.map_or_else(|| check_available().map(|()| None), |found| Ok(Some(found)))?
             }
             OffsetQuery::AtTimestamp(target_ms) => {
-                let found = log.offset_for_timestamp(target_ms, upper_bound)?;
+                let found = log
+                    .offset_for_timestamp(target_ms, upper_bound)
+                    .map_err(failed)?;
                 found.map_or_else(|| check_available().map(|()| None), |found| Ok(Some(found)))?
             }
         })

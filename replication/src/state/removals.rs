@@ -26,6 +26,8 @@ pub struct LeaderRemovals {
     pub(crate) limit: i64,
     /// A copy that reaches this offset is a whole table. `None` from Apache Kafka.
     pub(crate) whole_from: Option<i64>,
+    /// The leader has removed a stand-in marker at this offset, since the lost segment is back.
+    pub(crate) restored_offset: Option<i64>,
 }
 
 impl LeaderRemovals {
@@ -36,6 +38,7 @@ impl LeaderRemovals {
         clean_below: 0,
         limit: i64::MAX,
         whole_from: None,
+        restored_offset: None,
     };
 
     /// The value of `REMOVALS_TAG`.
@@ -46,7 +49,10 @@ impl LeaderRemovals {
             self.clean_below,
             self.limit,
         ];
-        let fields = fields.into_iter().chain(self.whole_from);
+        let fields = fields
+            .into_iter()
+            .chain(self.whole_from)
+            .chain(self.restored_offset);
         fields.flat_map(i64::to_be_bytes).collect()
     }
 
@@ -60,6 +66,20 @@ impl LeaderRemovals {
             clean_below: field(2)?,
             limit: field(3)?,
             whole_from: Some(field(4)?),
+            restored_offset: field(5),
+        })
+    }
+
+    /// Adds the leader's `restored_offset` to what it `told` otherwise.
+    pub(crate) fn with_restored(told: Option<Self>, restored_offset: Option<i64>) -> Option<Self> {
+        let uncompacted = Self {
+            whole_from: Some(0),
+            ..Self::NONE
+        };
+        let told = told.or(restored_offset.and(Some(uncompacted)))?;
+        Some(Self {
+            restored_offset,
+            ..told
         })
     }
 
@@ -93,6 +113,10 @@ pub(crate) enum RemovalStep {
     StepBack(i64),
     /// The log may have records whose tombstones or markers are gone.
     CopyAnew,
+    /// Copy the log anew if it has a stand-in marker at this offset, where the leader has the real batch again.
+    CheckRestored(i64),
+    /// Copy the log anew, since it has damage that the leader's batches do not fit.
+    ReplaceDamaged,
 }
 
 /// Decides whether the `leader`'s records continue a follower's log; `None` if they can be appended at once.

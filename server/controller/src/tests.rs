@@ -401,7 +401,7 @@ fn a_snapshot_without_its_footer_or_with_a_flipped_byte_is_refused() {
     std::fs::write(&path, &content[..content.len() - 75]).expect("written");
     assert!(matches!(
         snapshot::read(dir.path(), &id, CLUSTER_ID),
-        Err(MetadataError::Corrupt { .. })
+        Err(MetadataError::DamagedSnapshot { .. })
     ));
     let mut flipped = content.clone();
     flipped[200] ^= 1;

@@ -146,6 +146,10 @@ impl Plan {
         self.seed % 4 == 2 && !self.grows
     }
 
+    pub(crate) fn has_damaged_files(&self) -> bool {
+        self.seed % 4 == 3 && !self.grows
+    }
+
     pub(crate) fn has_tight_fetches(&self) -> bool {
         has_tight_fetches(self.seed)
     }

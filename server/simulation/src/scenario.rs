@@ -9,8 +9,8 @@ use tokio::sync::mpsc;
 
 use crate::acts::everyday::{self, Event};
 use crate::acts::{
-    clone, deleted_records, divergence, fairness, few_descriptors, growth, large_offsets, lasting,
-    lone_leader, recovery, second_history,
+    clone, damage, deleted_records, divergence, fairness, few_descriptors, growth, large_offsets,
+    lasting, lone_leader, recovery, second_history,
 };
 use crate::cluster::Cluster;
 use crate::faults::{Faults, play_slow_copies};
@@ -87,6 +87,9 @@ fn play(seed: u64, options: Options) {
     }
     if cluster.plan.has_deletion_act() {
         deleted_records::play(&cluster, rng);
+    }
+    if cluster.plan.has_damaged_files() {
+        damage::play(&cluster, rng);
     }
     if cluster.plan.has_diverging_logs() {
         divergence::play(&cluster, rng);

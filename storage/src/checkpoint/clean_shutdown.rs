@@ -19,8 +19,12 @@ pub(crate) struct CleanShutdownMark {
 impl CleanShutdownMark {
     /// Reads the clean-shutdown marker in `log_dir`, with its broker epoch; `None` if the last shutdown was not clean.
     pub(crate) fn read(log_dir: &Path) -> Result<Option<Self>, StorageError> {
-        let Some(text) = read_text(&log_dir.join(CLEAN_SHUTDOWN))? else {
-            return Ok(None);
+        let text = match read_text(&log_dir.join(CLEAN_SHUTDOWN)) {
+            Ok(Some(text)) => text,
+            Ok(None) => return Ok(None),
+            // The file tells of the clean shutdown by being there.
+            Err(StorageError::Corrupt { .. }) => String::new(),
+            Err(error) => return Err(error),
         };
         // An empty file is the mark of older brokers.
         let broker_epoch = serde_json::from_str::<serde_json::Value>(&text)

@@ -6,21 +6,32 @@ use std::path::Path;
 use highwater_host::fs;
 
 use super::file::{Durability, counted_lines, read_text, write_atomically};
+use super::seal::{check_seal, seal_entries};
 use crate::errors::StorageError;
 
 pub(crate) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 
-/// Reads epochs and their start offsets, in the order they are written. No file means none.
-pub(crate) fn read_leader_epochs(partition_dir: &Path) -> Result<Vec<(i32, i64)>, StorageError> {
+/// The contents of the file.
+#[derive(Debug, Default)]
+pub(crate) struct LeaderEpochs {
+    /// Epochs and their start offsets, in the order they are written.
+    pub(crate) entries: Vec<(i32, i64)>,
+    /// Whether they have a [checksum](super::seal).
+    pub(crate) is_sealed: bool,
+}
+
+/// Reads the file. No file means no epochs.
+pub(crate) fn read_leader_epochs(partition_dir: &Path) -> Result<LeaderEpochs, StorageError> {
     let path = partition_dir.join(LEADER_EPOCH_CHECKPOINT);
     let Some(text) = read_text(&path)? else {
-        return Ok(Vec::new());
+        return Ok(LeaderEpochs::default());
     };
     // The file is often written without a sync, and an offset that a power cut has shortened is still a number.
     if !text.ends_with('\n') {
         return Err(StorageError::corrupt(&path, "the last line is cut off"));
     }
-    counted_lines(&path, &text)?
+    let is_sealed = check_seal(&path, &text)?;
+    let entries = counted_lines(&path, &text)?
         .into_iter()
         .map(|line| {
             line.split_once(' ')
@@ -29,7 +40,8 @@ pub(crate) fn read_leader_epochs(partition_dir: &Path) -> Result<Vec<(i32, i64)>
                 })
                 .ok_or_else(|| StorageError::corrupt(&path, format!("bad line {line:?}")))
         })
-        .collect()
+        .collect::<Result<_, _>>()?;
+    Ok(LeaderEpochs { entries, is_sealed })
 }
 
 pub(crate) fn write_leader_epochs(
@@ -45,7 +57,7 @@ pub(crate) fn write_leader_epochs(
     write_atomically(
         partition_dir,
         LEADER_EPOCH_CHECKPOINT,
-        text.as_bytes(),
+        &seal_entries(text),
         durability,
     )
 }
@@ -66,15 +78,18 @@ mod tests {
     #[test]
     fn epochs_survive_a_round_trip_in_kafkas_format() {
         let dir = tempfile::tempdir().expect("a directory");
-        assert_eq!(read_leader_epochs(dir.path()).expect("no file"), vec![]);
+        assert_eq!(
+            read_leader_epochs(dir.path()).expect("no file").entries,
+            vec![]
+        );
         write_leader_epochs(dir.path(), &[(0, 0), (3, 17)], Durability::Synced).expect("written");
         let path = dir.path().join(LEADER_EPOCH_CHECKPOINT);
         assert_eq!(
-            std::fs::read_to_string(&path).expect("read"),
-            "0\n2\n0 0\n3 17\n"
+            std::fs::read_to_string(&path).expect("read").trim_end(),
+            "0\n2\n0 0\n3 17"
         );
         assert_eq!(
-            read_leader_epochs(dir.path()).expect("read"),
+            read_leader_epochs(dir.path()).expect("read").entries,
             vec![(0, 0), (3, 17)]
         );
         for text in ["", "0\n1\n", "0\n1\n3\n", "0\n1\n3 x\n", "0\n1\n3 1"] {

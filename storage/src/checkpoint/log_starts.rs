@@ -91,7 +91,7 @@ fn check_no_log_start_is_lost(dir: &Path) -> Result<(), StorageError> {
 ///
 /// Files that cannot be read show nothing. Opening the log reports them.
 pub(crate) fn unrecorded_deletion(dir: &Path) -> Option<i64> {
-    let (_, offset) = *read_leader_epochs(dir).ok()?.first()?;
+    let (_, offset) = *read_leader_epochs(dir).ok()?.entries.first()?;
     if offset == 0 {
         return None;
     }

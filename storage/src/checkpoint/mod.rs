@@ -8,11 +8,13 @@ mod log_starts;
 mod meta_properties;
 mod offset_checkpoint;
 mod partition_metadata;
+mod seal;
 
 pub(crate) use clean_shutdown::CleanShutdownMark;
 pub(crate) use file::{Durability, read_text, write_atomically};
 pub(crate) use leader_epochs::{
-    LEADER_EPOCH_CHECKPOINT, read_leader_epochs, sync_leader_epochs, write_leader_epochs,
+    LEADER_EPOCH_CHECKPOINT, LeaderEpochs, read_leader_epochs, sync_leader_epochs,
+    write_leader_epochs,
 };
 pub(crate) use log_starts::{
     OLD_LOG_START_BACKUP, START_SUFFIX, open_log_starts, unrecorded_deletion,

@@ -16,6 +16,7 @@ use highwater_host::aside;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::file::{Durability, counted_lines, read_text, write_noting_rename};
+use super::seal::{check_seal, seal_entries};
 use crate::errors::StorageError;
 use crate::types::TopicPartition;
 
@@ -291,6 +292,7 @@ pub(super) fn parse(
     path: &Path,
     text: &str,
 ) -> Result<BTreeMap<TopicPartition, i64>, StorageError> {
+    check_seal(path, text)?;
     counted_lines(path, text)?
         .into_iter()
         .map(|line| {
@@ -314,7 +316,13 @@ fn write(
     for (TopicPartition { topic, partition }, offset) in offsets {
         let _ = writeln!(text, "{topic} {partition} {offset}");
     }
-    write_noting_rename(dir, name, text.as_bytes(), Durability::Synced, is_renamed)
+    write_noting_rename(
+        dir,
+        name,
+        &seal_entries(text),
+        Durability::Synced,
+        is_renamed,
+    )
 }
 
 /// Parses `<topic> <partition> <offset>`. A negative offset is invalid.
@@ -345,14 +353,36 @@ mod tests {
         checkpoint.set(&b, i64::MAX).expect("written");
         checkpoint.set(&a, 5).expect("written");
         let text = || std::fs::read_to_string(dir.path().join("x")).expect("read");
-        assert_eq!(text(), "0\n2\na 0 5\na.b-c 12 9223372036854775807\n");
+        assert_eq!(
+            text().trim_end(),
+            "0\n2\na 0 5\na.b-c 12 9223372036854775807"
+        );
         assert!(!dir.path().join("x.tmp").exists());
         let again = OffsetCheckpoint::open(dir.path(), "x").expect("read");
         assert_eq!((again.get(&a), again.get(&b)), (Some(5), Some(i64::MAX)));
         again.lower(&a, 7).expect("no change");
         again.lower(&b, 7).expect("written");
         again.remove(&a).expect("written");
-        assert_eq!(text(), "0\n1\na.b-c 12 7\n");
+        assert_eq!(text().trim_end(), "0\n1\na.b-c 12 7");
+    }
+
+    #[test]
+    fn no_flipped_bit_changes_an_offset() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let checkpoint = OffsetCheckpoint::open(dir.path(), "x").expect("read");
+        checkpoint
+            .set(&TopicPartition::new("a", 0), 100)
+            .expect("written");
+        let path = dir.path().join("x");
+        let sound = std::fs::read(&path).expect("read");
+        for bit in 0..8 * sound.len() {
+            let mut bytes = sound.clone();
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            std::fs::write(&path, bytes).expect("written");
+            if let Ok(offsets) = read(&path) {
+                assert_eq!(offsets, Some(checkpoint.all()), "bit {bit}");
+            }
+        }
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::file::{Durability, read_text, write_atomically};
+use super::seal::{check_seal, seal};
 use crate::errors::StorageError;
 use crate::types::TopicId;
 
@@ -16,6 +17,7 @@ pub(crate) fn read_partition_metadata(
     let Some(text) = read_text(&path)? else {
         return Ok(None);
     };
+    check_seal(&path, &text)?;
     let field = |name: &str| {
         text.lines().find_map(|line| {
             let (key, value) = line.split_once(':')?;
@@ -39,13 +41,9 @@ pub(crate) fn write_partition_metadata(
     topic_id: TopicId,
     durability: Durability,
 ) -> Result<(), StorageError> {
-    let text = format!("version: 0\ntopic_id: {topic_id}");
-    write_atomically(
-        partition_dir,
-        PARTITION_METADATA,
-        text.as_bytes(),
-        durability,
-    )
+    // Kafka reads the first two lines only.
+    let text = seal(&format!("version: 0\ntopic_id: {topic_id}\nchecksum:"));
+    write_atomically(partition_dir, PARTITION_METADATA, &text, durability)
 }
 
 #[cfg(test)]

@@ -1,14 +1,15 @@
 //! Aborted transactions (`.txnindex`), in order of their markers. The file is only there when there are any.
 //!
 //! Only the first and the last entry stay in memory, so that a broker's memory does not grow with the aborts in its
-//! logs. The others are [searched in the file](entries). A start reads the whole file once, to check it: nothing may be
-//! missing from this index, and only a start can rebuild it.
+//! logs. The others are [searched in the file](entries). A start reads the whole file once, to check it, since nothing may
+//! be missing from this index. Its checksum stays in memory, and a search compares the file with it now and then.
 
 mod entries;
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 
 use highwater_host::fs;
 use parking_lot::Mutex;
@@ -101,12 +102,18 @@ pub(crate) struct TransactionIndex {
     base_offset: i64,
     /// `None` until the file has been checked.
     state: Mutex<Option<State>>,
+    /// When a search last found that the file has its checksum.
+    checked_ms: AtomicI64,
+    /// Whether a search has found that it has not.
+    is_damaged: AtomicBool,
 }
 
 #[derive(Debug, Default, Clone)]
 struct State {
     /// The number of entries in the file.
     written: usize,
+    /// Their CRC-32C.
+    crc: u32,
     /// The first and the last of those, which answer most look-ups.
     ends: Option<Arc<[AbortedTxn; 2]>>,
     /// The later entries, for which there was no space yet. They are never forgotten.
@@ -114,8 +121,9 @@ struct State {
 }
 
 impl State {
-    /// Records that the file continues with `entries`.
-    fn on_written(&mut self, entries: &[AbortedTxn]) {
+    /// Records that the file continues with `entries`, which are these `bytes`.
+    fn on_written(&mut self, entries: &[AbortedTxn], bytes: &[u8]) {
+        self.crc = crc32c::crc32c_append(self.crc, bytes);
         if let Some((first, last)) = entries.first().zip(entries.last()) {
             let ends = self.ends.get_or_insert_with(|| Arc::new([*first; 2]));
             Arc::make_mut(ends)[1] = *last;
@@ -128,10 +136,16 @@ impl TransactionIndex {
     /// The index of aborted transactions in the file `name` of `dir`, for the segment at `base_offset`. Touches no
     /// file.
     pub(crate) fn new(dir: Arc<Path>, name: String, base_offset: i64) -> Self {
+        Self::in_file(MappedFile::new(dir, name), base_offset)
+    }
+
+    fn in_file(file: MappedFile, base_offset: i64) -> Self {
         Self {
-            file: MappedFile::new(dir, name),
+            file,
             base_offset,
             state: Mutex::default(),
+            checked_ms: AtomicI64::new(0),
+            is_damaged: AtomicBool::new(false),
         }
     }
 
@@ -160,13 +174,14 @@ impl TransactionIndex {
         if_found(fs::remove_file(self.path()))?;
         self.file.forget_writes();
         self.assume_empty();
+        self.is_damaged.store(false, Relaxed);
         Ok(())
     }
 
     /// The entries that the index has now, in order of their markers.
     pub(crate) fn entries(&self) -> io::Result<Entries<'_>> {
         let state = self.load(&mut self.state.lock())?.clone();
-        Ok(Entries::new(&self.file, state))
+        Ok(Entries::new(self, state))
     }
 
     /// What `state` holds, after a check of the file if it holds nothing yet.
@@ -197,7 +212,7 @@ impl TransactionIndex {
                 }
                 previous_offset = entry.last_offset;
             }
-            state.on_written(&entries);
+            state.on_written(&entries, &buffer);
         }
         Ok(state)
     }
@@ -254,7 +269,7 @@ impl TransactionIndex {
         let position = (state.written * ENTRY_BYTES) as u64;
         self.file.write_at(position, &mut [IoSlice::new(&bytes)])?;
         let written = std::mem::take(&mut state.unwritten);
-        state.on_written(&written);
+        state.on_written(&written, &bytes);
         Ok(())
     }
 
@@ -279,11 +294,7 @@ impl TransactionIndex {
 
     /// An empty index in a temporary file beside this one, which can [replace it](Self::replace_by).
     pub(crate) fn draft(&self) -> io::Result<Self> {
-        let draft = Self {
-            file: self.file.with_suffix(".tmp"),
-            base_offset: self.base_offset,
-            state: Mutex::default(),
-        };
+        let draft = Self::in_file(self.file.with_suffix(".tmp"), self.base_offset);
         draft.create().map(|()| draft)
     }
 
@@ -297,7 +308,25 @@ impl TransactionIndex {
         self.file.close();
         self.file.forget_writes();
         self.assume_same_as(draft);
+        self.is_damaged.store(false, Relaxed);
         Ok(())
+    }
+
+    /// Whether a search has found the file changed, so that it has to be rebuilt.
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.is_damaged.load(Relaxed)
+    }
+
+    /// The number of entries in the file and their CRC-32C, if the file has been checked.
+    pub(crate) fn checksum(&self) -> Option<(usize, u32)> {
+        self.state.lock().as_ref().map(|it| (it.written, it.crc))
+    }
+
+    /// The CRC-32C of the first `count` entries in the file. Fails if there are fewer.
+    pub(crate) fn checksum_of_first(&self, count: usize) -> io::Result<u32> {
+        let crc = self.entries()?.checksum_of_first(count);
+        self.file.close();
+        crc
     }
 
     /// The number of entries in the file, if that has been checked.

@@ -27,10 +27,9 @@ pub(super) fn find_aborted(
     let mut brief_entries = BRIEF_SEARCH_ENTRIES;
     for segment in &segments.as_slice()[segments.index_for(offsets.start)..] {
         let failed = |error: io::Error| match error.kind() {
-            io::ErrorKind::InvalidData => StorageError::corrupt(
-                segment.txn_index.path(),
-                format!("{error}; restart the broker to rebuild this index"),
-            ),
+            io::ErrorKind::InvalidData => {
+                StorageError::corrupt(segment.txn_index.path(), error.to_string())
+            }
             _ => StorageError::io("read", segment.txn_index.path(), error),
         };
         let mut entries = segment.txn_index.entries().map_err(failed)?;

@@ -354,6 +354,9 @@ impl Log {
             writer.unflushed_records = 0;
             self.owe_flush_below(end);
         }
+        let old_end = self.log_end_offset();
+        self.freshness.on_append(old_end, now_ms);
+        writer.append_times.on_append(old_end, end, now_ms);
         self.log_end_offset.store(end, Ordering::Release);
         let old_size = active.size();
         active.publish_size(size);

@@ -14,7 +14,7 @@
 //!   [recorded](super::removals) before the swap.
 //! - Nothing is removed unless offsets and transaction indexes pass a [check](super::compaction_check).
 //! - A transaction that has [lost its marker](super::lost_markers) keeps its records.
-//! - A pass holds no lock while it reads and writes, so a truncation meanwhile makes it discard its work.
+//! - A pass holds only the cleaning lock while it reads and writes, so a truncation meanwhile makes it discard its work.
 //!
 //! # Example
 //!
@@ -34,14 +34,12 @@ mod walk;
 
 use std::sync::Arc;
 
-use highwater_host::fs;
-
 use self::output::Output;
 use self::walk::{Stop, walk};
 use super::Log;
 use super::aborts::AbortWindow;
 use super::compaction_check::CompactionCheck;
-use super::compaction_types::{CompactionError, DirtyRange};
+use super::compaction_types::{CompactionError, CompactionFailure, DirtyRange};
 use super::lost_markers::{Restorable, restorable_holes};
 use super::retriable_batches::RetriableBatches;
 use super::swap::groups;
@@ -55,12 +53,38 @@ use crate::record_batch::compaction::{
 };
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, DecompressLimits, verify_crc};
 use crate::segment::list::SegmentList;
-use crate::segment::{CLEANED_SUFFIX, LOG_FIRST, Segment, file_name};
+use crate::segment::{CLEANED_SUFFIX, Segment};
 
 impl Log {
     /// Whether `cleanup.policy` includes `compact`.
     pub fn is_compacted(&self) -> bool {
         self.config.load().cleanup_policy.compact
+    }
+
+    /// Why the last pass of compaction has failed on what the log contains, unless one has succeeded since.
+    pub fn compaction_failure(&self) -> Option<String> {
+        let failure = self.compaction_failure.lock();
+        (failure.as_ref().filter(|_| self.is_compacted())).map(|it| it.reason.clone())
+    }
+
+    /// Whether the pause after a failed pass is still going on.
+    pub(crate) fn is_compaction_paused(&self, now_ms: i64) -> bool {
+        (self.compaction_failure.lock().as_ref()).is_some_and(|it| now_ms < it.retry_at_ms())
+    }
+
+    /// Pauses compaction, for longer with each failure in a row, and lists the damage that may be the cause. Returns
+    /// the pause.
+    pub(crate) fn on_compaction_failed(&self, reason: String, now_ms: i64) -> i64 {
+        let mut failure = self.compaction_failure.lock();
+        let next = CompactionFailure::after(failure.as_ref(), reason, now_ms);
+        let pause_ms = failure.insert(next).retry_at_ms() - now_ms;
+        drop(failure);
+        if !self.damage.is_any()
+            && let Err(error) = self.look_for_damage(|_| true)
+        {
+            tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot look for damaged batches");
+        }
+        pause_ms
     }
 
     /// Runs one pass of compaction over `dirty`, and advances the cleaner checkpoint. The offset map takes at most
@@ -72,6 +96,7 @@ impl Log {
         throttle: &Throttle,
         now_ms: i64,
     ) -> Result<(), CompactionError> {
+        let _cleaning = self.cleaning.lock();
         let config = self.config.load_full();
         let limits = DecompressLimits::OF_A_LOG;
         let segments = self.segments.load_full();
@@ -148,6 +173,7 @@ impl Log {
             .log_dir
             .cleaner_offsets
             .set(&self.topic_partition, end_offset)?;
+        *self.compaction_failure.lock() = None;
         tracing::info!(
             topic_partition = %self.topic_partition, end_offset, keys = pass.map.len(),
             bytes_before = before, bytes_after = self.size_in_bytes(), "compacted"
@@ -285,19 +311,7 @@ impl Pass<'_> {
             self.log
                 .swap(&new, group, self.truncations, self.removed_below.take())
         });
-        // A swap that failed halfway is finished or undone by the next start, which needs these files for it.
-        if result.is_err() && self.log.failure().is_none() {
-            for kind in LOG_FIRST {
-                let name = file_name(first.base_offset(), kind);
-                let _ = fs::remove_file(
-                    self.log
-                        .location()
-                        .dir
-                        .join(format!("{name}{CLEANED_SUFFIX}")),
-                );
-            }
-        }
-        result
+        result.inspect_err(|_| self.log.remove_cleaned(&new))
     }
 
     /// Writes what compaction keeps of the segments of `group` into `new`, with its indexes, and forces it to disk.
@@ -354,23 +368,8 @@ impl Pass<'_> {
         }
         self.index_retained_aborts(new)?;
         output.finish()?;
-        if let Some(last) = group.last()
-            && let Err(error) = new.copy_modified_time(last)
-        {
-            tracing::debug!(
-                segment = %new.path().display(), %error,
-                "cannot preserve the modification time of a compacted segment"
-            );
-        }
-        // After an error the new files go, and the old ones are as they were.
-        self.log
-            .location()
-            .log_dir
-            .disk()
-            .sync(new)
-            .map_err(|error| StorageError::io("flush", new.path(), error.into_source()))?;
-        new.close();
-        Ok(())
+        let last = group.last().map_or(new, |last| last);
+        Ok(self.log.finish_cleaned(new, last)?)
     }
 
     /// Whether a batch is a stand-in for a lost marker, is aborted by one, or is a later marker. That one may be the real

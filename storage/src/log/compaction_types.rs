@@ -19,7 +19,7 @@ pub(crate) struct DirtyRange {
 /// Why a pass ended early.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CompactionError {
-    /// A batch cannot be read: no pass can succeed.
+    /// A batch cannot be read: no pass can succeed until it is repaired or deleted.
     #[error("{0}")]
     Damaged(String),
     /// The segments changed meanwhile; another pass may succeed.
@@ -36,5 +36,31 @@ pub(crate) enum CompactionError {
 impl From<Stopped> for CompactionError {
     fn from(_: Stopped) -> Self {
         Self::Stopped
+    }
+}
+
+/// The latest of the passes in a row that have failed on what the log contains.
+#[derive(Debug)]
+pub(super) struct CompactionFailure {
+    pub(super) reason: String,
+    time_ms: i64,
+    pause_ms: i64,
+}
+
+impl CompactionFailure {
+    const FIRST_PAUSE_MS: i64 = 5000;
+    const LONGEST_PAUSE_MS: i64 = 3_600_000;
+
+    pub(super) fn after(earlier: Option<&Self>, reason: String, time_ms: i64) -> Self {
+        let pause_ms = earlier.map_or(Self::FIRST_PAUSE_MS, |earlier| 2 * earlier.pause_ms);
+        Self {
+            reason,
+            time_ms,
+            pause_ms: pause_ms.min(Self::LONGEST_PAUSE_MS),
+        }
+    }
+
+    pub(super) fn retry_at_ms(&self) -> i64 {
+        self.time_ms.saturating_add(self.pause_ms)
     }
 }

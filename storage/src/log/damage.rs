@@ -4,6 +4,7 @@
 //! directory, which the broker neither reads nor removes while the partition exists.
 
 use std::io::{Seek, SeekFrom};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use highwater_host::fs;
@@ -107,19 +108,7 @@ impl Damage {
 
     /// Copies the bytes from the damage on into a `.damaged` file, forces that to disk, and then truncates the segment.
     pub(super) fn keep_remainder(&self, segment: &mut Segment) -> Result<(), StorageError> {
-        let kept = unused_name(&segment.path())?;
-        let mut options = options_in(kept.parent().unwrap_or(&kept));
-        let copied = fs::open_with(&kept, options.create_new(true)).and_then(|file| {
-            let mut from = fs::open(segment.path())?;
-            from.seek(SeekFrom::Start(self.position.into()))?;
-            fs::copy(&from, &file, u64::MAX)?;
-            fs::sync_data(&file)?;
-            kept.parent().map_or(Ok(()), fs::sync_dir)
-        });
-        if let Err(error) = copied {
-            remove(&kept)?;
-            return Err(StorageError::io("copy damaged bytes to", &kept, error));
-        }
+        let kept = keep_bytes(segment, self.position..segment.size())?;
         tracing::error!(
             segment = %segment.path().display(), position = self.position, size = segment.size(),
             offset = self.offset, damage = %self.reason, kept_in = %kept.display(),
@@ -127,6 +116,27 @@ impl Damage {
         );
         segment.truncate_to(self.position, true)
     }
+}
+
+/// Durably copies the bytes at `positions` of `segment` into a `.damaged` file, and returns its path.
+pub(super) fn keep_bytes(
+    segment: &Segment,
+    positions: Range<u32>,
+) -> Result<PathBuf, StorageError> {
+    let kept = unused_name(&segment.path())?;
+    let mut options = options_in(kept.parent().unwrap_or(&kept));
+    let copied = fs::open_with(&kept, options.create_new(true)).and_then(|file| {
+        let mut from = fs::open(segment.path())?;
+        from.seek(SeekFrom::Start(positions.start.into()))?;
+        fs::copy(&from, &file, positions.len() as u64)?;
+        fs::sync_data(&file)?;
+        kept.parent().map_or(Ok(()), fs::sync_dir)
+    });
+    if let Err(error) = copied {
+        remove(&kept)?;
+        return Err(StorageError::io("copy damaged bytes to", &kept, error));
+    }
+    Ok(kept)
 }
 
 /// Takes `segments` out of the log: renames their `.log` files to `.damaged` and removes their indexes. The newest goes

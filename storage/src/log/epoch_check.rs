@@ -2,13 +2,18 @@
 //!
 //! Epochs never decrease along a log. So the checkpoint is right if it is right for the first and the last batch of
 //! each entry, and the start of an epoch can be found by bisection. Neither reads a whole segment.
+//!
+//! No checksum covers the epoch of a batch. So a checkpoint that has its own is believed against a single batch, which
+//! then counts as damaged. The exception is the log's last batch, if a power cut may have taken its entry.
 
 use std::sync::Arc;
 
+use super::Log;
 use crate::errors::{ReadError, StorageError};
 use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache};
 use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
+use crate::segment::check::{Expected, Fault};
 use crate::segment::list::SegmentList;
 use crate::types::{LeaderEpoch, TopicPartition};
 
@@ -18,6 +23,8 @@ pub(super) struct EpochCheck<'a> {
     pub(super) segments: &'a SegmentList,
     pub(super) start_offset: i64,
     pub(super) end_offset: i64,
+    /// The checkpoint was on disk with the epochs of all batches below this offset.
+    pub(super) written_below: i64,
 }
 
 impl EpochCheck<'_> {
@@ -46,6 +53,14 @@ impl EpochCheck<'_> {
         epochs.trim(self.start_offset, self.end_offset);
         if epochs.entries() == found {
             return Ok(());
+        }
+        if let Some((latest, earlier)) = epochs.entries().split_last()
+            && epochs.was_sealed
+            && earlier == found
+            && (self.batch_from(latest.start_offset)?)
+                .is_some_and(|batch| batch.next_offset() == self.end_offset)
+        {
+            epochs.unconfirmed = Some(*latest);
         }
         let first_corrected = epochs.entries().iter().find(|new| !found.contains(new));
         tracing::warn!(
@@ -83,13 +98,51 @@ impl EpochCheck<'_> {
         let mut has_starts_in_gaps = false;
         for offset in inner.chain([self.start_offset, self.end_offset]) {
             let (before, from) = (self.batch_before(offset)?, self.batch_from(offset)?);
-            if !before.into_iter().chain(from).all(is_right) {
+            let fits = before.into_iter().chain(from).all(is_right)
+                || (epochs.was_sealed && self.has_damage_beside(offset, epochs)?);
+            if !fits {
                 return Ok(false);
             }
             has_starts_in_gaps |= from.is_some_and(|batch| batch.base_offset > offset);
         }
         epochs.has_starts_in_gaps = has_starts_in_gaps;
         Ok(true)
+    }
+
+    /// Whether the batch before `offset` or the one from there on is damaged, if `epochs` are right.
+    fn has_damage_beside(
+        &self,
+        offset: i64,
+        epochs: &LeaderEpochCache,
+    ) -> Result<bool, StorageError> {
+        let epoch_at = |offset| epochs.epoch_for_offset(offset).map(|epoch| epoch.0);
+        for index in self.segments.index_for(offset - 1)..=self.segments.index_for(offset) {
+            let segment = &self.segments.as_slice()[index];
+            let expected = Expected {
+                end_offset: self.segments.end_offset_of(index, self.end_offset),
+                skim_below: offset - 1,
+                epoch_at: &epoch_at,
+            };
+            let map = segment.map(segment.size())?;
+            let mut batches = segment.checked_from(&map, segment.size(), offset - 1, expected);
+            while batches.next_offset() <= offset
+                && let Some(batch) = batches.next()
+            {
+                let Err(fault) = batch else { continue };
+                let offsets = batches.pass(&fault).offsets;
+                let may_be_new = |epoch| {
+                    epoch >= epoch_at(offsets.start - 1).unwrap_or(0)
+                        && self.written_below < offsets.end
+                };
+                let is_new_epoch = offsets.end == self.end_offset
+                    && matches!(fault, Fault::Epoch(epoch) if may_be_new(epoch));
+                if offsets.end >= offset && !is_new_epoch {
+                    segment.set_has_damage(true);
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// Whether the batches just before and at the start offset of `entry` allow that its leader epoch began there.
@@ -207,4 +260,25 @@ fn first_batches_of_epochs(segment: &Segment) -> Result<Vec<BatchHeader>, ReadEr
         }
     }
     Ok(firsts)
+}
+
+impl Log {
+    /// Tells the log the partition's present `leader_epoch`. If the start has learnt a later one from the last batch
+    /// alone, that batch counts as damaged, so that it cannot win an election. May wait for the disk then.
+    ///
+    /// # Errors
+    /// When the log cannot be read, or its checkpoint cannot be written.
+    pub fn doubt_epochs_above(&self, leader_epoch: LeaderEpoch) -> Result<(), StorageError> {
+        if self.epochs.read().unconfirmed.is_none() {
+            return Ok(());
+        }
+        let mut epochs = self.epochs.write();
+        let Some(entry) = (epochs.unconfirmed.take()).filter(|it| it.epoch > leader_epoch.0) else {
+            return Ok(());
+        };
+        epochs.truncate_from_end(entry.start_offset);
+        drop(epochs);
+        self.flaw_at(entry.start_offset)?;
+        LeaderEpochCache::flush_shared(&self.epochs)
+    }
 }

@@ -316,14 +316,15 @@ impl Log {
         let result = result.and_then(|()| self.sweep_evicted());
         let result = result.and(self.sweep_gaps());
         let repaired = self.repair_indexes(&config);
+        self.sweep_txn_checksums();
         self.close_idle_files();
         result.and(repaired)
     }
 
-    /// Rebuilds the offset and time index of each segment in which a lookup has found them damaged.
+    /// Rebuilds the indexes of each segment in which a lookup has found one damaged.
     fn repair_indexes(&self, config: &LogConfig) -> Result<(), StorageError> {
         for segment in self.segments.load_full().as_slice() {
-            if !segment.take_needs_repair() {
+            if !segment.take_needs_repair() && !segment.txn_index.is_damaged() {
                 continue;
             }
             let _rewriting = self.rewriting.lock();
@@ -333,7 +334,12 @@ impl Log {
                 continue;
             }
             let is_active = self.active_segment()?.base_offset() == segment.base_offset();
-            let rebuild = || segment.rebuild_indexes(config.index_interval_bytes, is_active);
+            let rebuild = || {
+                if segment.txn_index.is_damaged() {
+                    self.rebuild_txn_index(segment)?;
+                }
+                segment.rebuild_indexes(config.index_interval_bytes, is_active)
+            };
             if is_active {
                 writer.index_builder = rebuild()?;
             } else {
@@ -373,7 +379,7 @@ impl Log {
         if self.is_closed.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
-        let _rewriting = self.rewriting.lock();
+        let mut rewrites = self.rewriting.lock();
         self.fail_if_unreadable();
         self.check_online().inspect_err(|_| self.close_files())?;
         {
@@ -403,6 +409,7 @@ impl Log {
             self.sync_dir()?;
         }
         self.flush_owed_epochs();
+        self.write_txn_checksums(&mut rewrites.txn_checksums);
         self.update_start_file_locked();
         self.remove_mark();
         self.close_files();

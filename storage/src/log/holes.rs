@@ -107,18 +107,15 @@ pub(super) fn gaps_between(extents: &[Range<i64>]) -> impl Iterator<Item = (i64,
     gaps.filter(|(_, gap)| !gap.is_empty())
 }
 
-/// The offset range of each segment. The last one is taken to end at `end_offset`. A segment whose last batches are
-/// damaged counts as empty, since its end is not known.
+/// The offset range of each segment. The last one is taken to end at `end_offset`.
 pub(super) fn extents(segments: &[Segment], end_offset: i64) -> Vec<Range<i64>> {
     let pairs = segments.iter().zip(segments.iter().skip(1));
     let rolled = pairs.map(|(segment, next)| {
-        let end = segment.next_offset().unwrap_or_else(|error| {
+        let end = segment.end_offset_before(next.base_offset());
+        let end = end.unwrap_or_else(|error| {
+            // A read error is reported to whoever reads the records.
             tracing::debug!(%error, "cannot determine where a segment ends");
-            match error {
-                // A read error is reported to whoever reads the records.
-                ReadError::Storage(_) => next.base_offset(),
-                _ => segment.base_offset(),
-            }
+            next.base_offset()
         });
         segment.close();
         segment.base_offset()..end
@@ -191,7 +188,7 @@ pub(crate) fn check_complete(
 fn first_epoch_offset(dir: &Path) -> Result<Option<i64>, StorageError> {
     match read_leader_epochs(dir) {
         Err(StorageError::Corrupt { .. }) => Ok(None),
-        epochs => Ok(epochs?.first().map(|(_, offset)| *offset)),
+        epochs => Ok(epochs?.entries.first().map(|(_, offset)| *offset)),
     }
 }
 
@@ -267,23 +264,6 @@ impl Log {
         };
         let holes = holes.into_iter().map(look_into).collect();
         *self.holes.write() = holes;
-    }
-
-    /// Notes the first [stand-in segment](super::lost_markers) of `listing` in whose place the log has batches of its
-    /// own again. Those cover the offset ranges `extents`.
-    pub(super) fn note_replaced_stand_in(&self, listing: &Listing, extents: &[Range<i64>]) {
-        let is_replaced = |offset: &i64| extents.iter().any(|extent| extent.contains(offset));
-        let mut stand_ins = listing
-            .placeholders
-            .range(self.log_start_offset() + 1..)
-            .copied();
-        *self.replaced_stand_in.lock() = stand_ins.find(is_replaced);
-    }
-
-    /// Tells once at which offset the start has found a lost segment restored, and has removed the abort markers that
-    /// stood in for it. Replicas that have copied those markers now differ from this log.
-    pub fn take_replaced_stand_in(&self) -> Option<i64> {
-        self.replaced_stand_in.lock().take()
     }
 
     /// The lowest hole: an offset range whose records the start has found lost or doubtful, as after a segment file was

@@ -1,8 +1,9 @@
 //! Putting the tails that the [journal](crate::journal) has back into the segments, before log recovery.
 //!
 //! A replay only fills in what a crash has taken. It writes a batch if the segment has the batch before it, and no other
-//! batch in its place or at its offsets. So it can be interrupted and repeated, and leaves alone what an operator, or a broker that knows
-//! no journal, has put there since. It runs on the same boot too: after a failed writeback, XFS even shortens the file.
+//! batch in its place or at its offsets. So it can be interrupted and repeated, and leaves alone what an operator, or a
+//! broker that knows no journal, has put there since. It runs on the same boot too: after a failed writeback, XFS even
+//! shortens the file.
 
 use std::fs::File;
 use std::io::{self, IoSlice};

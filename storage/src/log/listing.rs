@@ -32,8 +32,14 @@ pub(super) const OUTDATED_LOG: &str = "outdated-log";
 pub(super) const OUTDATED_LOG_BEGUN: &str = "outdated-log.begun";
 /// The name of the file that tells of [lost records at the log's end](super::incomplete).
 pub(super) const INCOMPLETE: &str = "incomplete";
+/// The name of the file with the [checksums of the transaction indexes](super::txn_checksums).
+pub(super) const TXN_CHECKSUMS: &str = "txnindex-checksums";
+/// The name of the file that tells of a [restored segment](super::restored).
+pub(super) const RESTORED: &str = "restored";
 /// The files above, which describe a log's records and must not outlive them.
-pub(crate) const LOG_STATE_FILES: [&str; 7] = [
+pub(crate) const LOG_STATE_FILES: [&str; 9] = [
+    RESTORED,
+    TXN_CHECKSUMS,
     INCOMPLETE,
     GAPS,
     HOLES,
@@ -56,8 +62,8 @@ pub(super) struct Listing {
     pub(super) indexes: BTreeSet<i64>,
     pub(super) time_indexes: BTreeSet<i64>,
     pub(super) txn_indexes: BTreeSet<i64>,
-    /// The segments whose aborted transactions may be lost: the transaction index is empty, or it is absent and so is
-    /// another index, as after `rm *index`. A segment without aborts has both sparse indexes and no such file.
+    /// The segments whose aborted transactions may be lost: the transaction index is empty or fails its checksum, or
+    /// it is absent and so is another index, as after `rm *index`. A segment without aborts has both sparse indexes and no such file.
     pub(super) lost_txn_indexes: BTreeSet<i64>,
     pub(super) snapshots: BTreeSet<i64>,
     /// The names of all `.start` files.
@@ -68,7 +74,9 @@ pub(super) struct Listing {
     pub(super) has_holes: bool,
     pub(super) is_incomplete: bool,
     pub(super) has_gaps: bool,
+    pub(super) has_txn_checksums: bool,
     pub(super) has_removals: bool,
+    pub(super) has_restored: bool,
     pub(super) has_whole_from: bool,
     pub(super) has_begun_outdating: bool,
     /// The names of all `.outdated` files.
@@ -122,6 +130,10 @@ impl Listing {
                 listing.is_incomplete = true;
             } else if name == GAPS {
                 listing.has_gaps = true;
+            } else if name == TXN_CHECKSUMS {
+                listing.has_txn_checksums = true;
+            } else if name == RESTORED {
+                listing.has_restored = true;
             } else if name == REMOVALS {
                 listing.has_removals = true;
             } else if name == OUTDATED_LOG_BEGUN {

@@ -2,14 +2,18 @@
 
 use std::cmp::Reverse;
 
-use super::{Log, TimestampedOffset};
+use super::{DamagedBatches, Log, TimestampedOffset};
 use crate::errors::ReadError;
 use crate::index::TimeEntry;
-use crate::record_batch::{BatchHeader, DecompressLimits, RecordStream, Turn, decoder_bytes};
+use crate::record_batch::{DecompressLimits, RecordStream, Turn, decoder_bytes};
 use crate::segment::Segment;
+use crate::segment::check::CheckedBatches;
 use crate::segment::list::SegmentList;
 use crate::segment::scan::Found;
 use crate::types::LeaderEpoch;
+
+/// A search loads so much of a segment at a time.
+const SEARCH_STEP_BYTES: u32 = 128 << 10;
 
 impl Log {
     /// The first record, in order of offsets, whose timestamp is at least `target_ms`, if it lies below
@@ -37,15 +41,15 @@ impl Log {
     ) -> Result<Option<TimestampedOffset>, ReadError> {
         self.check_open()?;
         let log_start_offset = self.log_start_offset();
-        for segment in &segments.as_slice()[segments.index_for(log_start_offset)..] {
+        let all = segments.as_slice().iter().enumerate();
+        for (index, segment) in all.skip(segments.index_for(log_start_offset)) {
             let reaches_target = segment
                 .max_timestamp()?
                 .is_some_and(|max| max.timestamp >= target_ms);
-            if !reaches_target {
+            if !reaches_target && !segment.has_damage() {
                 continue;
             }
-            let found =
-                segment.use_briefly(|| first_at_or_after(segment, target_ms, log_start_offset))?;
+            let found = self.first_at_or_after(segments, index, target_ms, log_start_offset)?;
             if let Some(found) = found {
                 return Ok((found.offset < upper_bound_offset).then_some(found));
             }
@@ -77,8 +81,17 @@ impl Log {
         self.check_open()?;
         let log_start_offset = self.log_start_offset();
         let mut candidates: Vec<(TimeEntry, &Segment)> = Vec::new();
-        for segment in &segments.as_slice()[segments.index_for(log_start_offset)..] {
-            candidates.extend(segment.max_timestamp()?.map(|max| (max, &**segment)));
+        let all = segments.as_slice().iter().enumerate();
+        for (index, segment) in all.skip(segments.index_for(log_start_offset)) {
+            let mut max = segment.max_timestamp()?;
+            if segment.has_damage() {
+                // Fails if the damage is still there. Otherwise `max` may have been found without the repaired batches.
+                self.first_at_or_after(segments, index, i64::MAX, log_start_offset)?;
+                let timestamp = max_record_timestamp(segment, log_start_offset)?;
+                let offset = segment.base_offset();
+                max = Some(TimeEntry { timestamp, offset });
+            }
+            candidates.extend(max.map(|max| (max, &**segment)));
         }
         // The largest first; among equals the earliest, since sorting is stable.
         candidates.sort_by_key(|(max, _)| Reverse(max.timestamp));
@@ -90,8 +103,8 @@ impl Log {
             {
                 break;
             }
-            let first_at =
-                |time| segment.use_briefly(|| first_at_or_after(segment, time, log_start_offset));
+            let index = segments.index_for(segment.base_offset());
+            let first_at = |time| self.first_at_or_after(segments, index, time, log_start_offset);
             let found = match first_at(max.timestamp)? {
                 // The records of that time lie below the log's start, or compaction has emptied their batch.
                 None => first_at(max_record_timestamp(segment, log_start_offset)?)?,
@@ -100,6 +113,50 @@ impl Log {
             best = best.into_iter().chain(found).max_by_key(rank);
         }
         Ok(best.filter(|best| best.offset < upper_bound_offset))
+    }
+
+    /// The first record of the segment at `index` that is at or after `target_ms` and `min_offset`. Fails if damage may
+    /// hide it.
+    fn first_at_or_after(
+        &self,
+        segments: &SegmentList,
+        index: usize,
+        target_ms: i64,
+        min_offset: i64,
+    ) -> Result<Option<TimestampedOffset>, ReadError> {
+        let segment = &segments.as_slice()[index];
+        let search = |from: i64, batches: &mut CheckedBatches<'_>| {
+            let mut loaded_until = 0;
+            loop {
+                if batches.position() >= loaded_until {
+                    loaded_until = batches.position().saturating_add(SEARCH_STEP_BYTES);
+                    segment.load(batches.position(), loaded_until.min(segment.size()))?;
+                }
+                match batches.next() {
+                    None => return Ok(None),
+                    Some(Ok(batch))
+                        if batch.header.max_timestamp >= target_ms
+                            && batch.header.last_offset() >= from =>
+                    {
+                        let is_it = |timestamp, offset| timestamp >= target_ms && offset >= from;
+                        if let Some(found) = first_record(segment, &batch, is_it)? {
+                            return Ok(Some(found));
+                        }
+                    }
+                    Some(Ok(_)) => {}
+                    Some(Err(fault)) => {
+                        let flaw = self.pass_fault(segment, batches, &fault)?;
+                        if let Some(flaw) = flaw.filter(|flaw| flaw.offsets.end > from) {
+                            return Err(DamagedBatches::of(segment, &flaw).into());
+                        }
+                    }
+                }
+            }
+        };
+        segment.use_briefly(|| {
+            let from = start_offset(segment, target_ms)?.max(min_offset);
+            self.walk_checked(segments, index, from, |batches| search(from, batches))
+        })
     }
 }
 
@@ -128,34 +185,9 @@ fn max_record_timestamp(segment: &Segment, min_offset: i64) -> Result<i64, ReadE
     Ok(max)
 }
 
-/// The first record of the segment at or after `target_ms` and `min_offset`.
-fn first_at_or_after(
-    segment: &Segment,
-    target_ms: i64,
-    min_offset: i64,
-) -> Result<Option<TimestampedOffset>, ReadError> {
-    let size = segment.size();
-    let mut position = start_position(segment, target_ms, size)?;
-    let map = segment.map(size)?;
-    let reaches = |header: &BatchHeader| {
-        header.max_timestamp >= target_ms && header.last_offset() >= min_offset
-    };
-    while let Some(batch) = segment.find_from(&map, position, size, reaches)? {
-        let found = first_record(segment, &batch, |timestamp, offset| {
-            timestamp >= target_ms && offset >= min_offset
-        })?;
-        if found.is_some() {
-            segment.check_readable()?;
-            return Ok(found);
-        }
-        position = batch.end_position();
-    }
-    Ok(None)
-}
-
-/// The position from which to search `segment` for a record at or after `target_ms`, by the time index. No earlier
-/// batch reaches that time.
-fn start_position(segment: &Segment, target_ms: i64, size: u32) -> Result<u32, ReadError> {
+/// The offset from which to search `segment` for a record at or after `target_ms`, by the time index. No earlier record
+/// reaches that time.
+fn start_offset(segment: &Segment, target_ms: i64) -> Result<i64, ReadError> {
     // The last entry *before* the target: one at the target may be of a batch whose first records are later than
     // another batch's of the same time.
     let entry = match segment.time_index.lookup(target_ms.saturating_sub(1)) {
@@ -166,13 +198,11 @@ fn start_position(segment: &Segment, target_ms: i64, size: u32) -> Result<u32, R
             return Ok(0);
         }
     };
-    match segment.find(entry.offset, size)? {
-        Some(found) if found.matches(&entry) => Ok(found.position),
-        _ => {
-            segment.note_damage("a time index entry does not match its batch");
-            Ok(0)
-        }
+    if segment.is_entry_of_batch(&entry, segment.size())? {
+        return Ok(entry.offset);
     }
+    segment.note_damage("a time index entry does not match its batch");
+    Ok(0)
 }
 
 /// The first record of `batch` for which `is_it(timestamp, offset)` holds. Decompresses the batch as far as needed.

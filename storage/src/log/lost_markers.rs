@@ -119,6 +119,10 @@ fn is_stand_in(dir: &Path, segment: &Segment) -> Result<bool, StorageError> {
     Ok(mark.exists() && segment.use_briefly(|| read_stand_in(segment))?.is_some())
 }
 
+pub(super) fn is_stand_in_marker(header: &BatchHeader, batch: &[u8]) -> bool {
+    header.is_control() && read_marker(batch).is_ok_and(|marker| marker == Some(STAND_IN))
+}
+
 /// The producer ids of the markers in `segment`; `None` if it is no stand-in.
 fn read_stand_in(segment: &Segment) -> Result<Option<Vec<i64>>, StorageError> {
     if segment.size() == 0 {
@@ -126,8 +130,7 @@ fn read_stand_in(segment: &Segment) -> Result<Option<Vec<i64>>, StorageError> {
     }
     let bytes = segment.slice(0, segment.size())?;
     let producer_of = |(header, batch): (BatchHeader, &[u8])| {
-        let is_stand_in = header.is_control() && read_marker(batch).ok()? == Some(STAND_IN);
-        is_stand_in.then_some(header.producer_id)
+        is_stand_in_marker(&header, batch).then_some(header.producer_id)
     };
     let producers = Batches::new(&bytes).map(|batch| producer_of(batch.ok()?));
     let producers = producers.collect();
@@ -253,7 +256,6 @@ impl OpenLog {
             end_offset: i64::MAX,
             high_watermark: i64::MAX,
             now_ms: self.now_ms,
-            expiration_ms: i64::MAX,
         };
         let segments = SegmentList::new(before.to_vec());
         Log::rebuild_producers(&mut producers, &segments, &replay, |_, _| {})?;

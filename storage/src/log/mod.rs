@@ -19,7 +19,7 @@
 //!
 //! - log start offset ≤ high watermark ≤ log end offset, and last stable offset ≤ high watermark.
 //! - An open log has at least one segment. Offsets ascend from batch to batch, but compaction leaves gaps.
-//! - Published bytes never change. Truncation and compaction put new `Segment` values into a new list.
+//! - Published bytes never change, unless they are damaged. Truncation and compaction put new `Segment` values into a new list.
 //! - An append publishes the log end offset first, then the segment's size, then the index entries. A reader that loads
 //!   the size and then the log end offset therefore knows that the offset covers the size.
 //!
@@ -28,12 +28,14 @@
 //! A read needs none of these locks: it uses an immutable list of segments and atomics. A thread that needs several
 //! takes them in this order:
 //!
-//! 1. The rewriting lock, to replace or remove segments.
-//! 2. The flushing lock, to force files to disk.
-//! 3. The writer lock, to append and to change the list of segments.
+//! 1. The cleaning lock, to write `.cleaned` files.
+//! 2. The rewriting lock, to replace or remove segments.
+//! 3. The flushing lock, to force files to disk.
+//! 4. The writer lock, to append and to change the list of segments.
 
 mod aborts;
 mod append;
+mod checked_read;
 mod checkpoints;
 mod compaction;
 mod compaction_check;
@@ -44,8 +46,10 @@ mod epoch_check;
 mod evicted_producers;
 mod flush;
 mod follower_append;
+mod freshness;
 mod future;
 mod gaps;
+mod give_up;
 mod group_commit;
 mod holes;
 mod idle;
@@ -67,6 +71,8 @@ mod recovery;
 mod recovery_mark;
 mod relocate;
 mod removals;
+mod repair;
+mod restored;
 mod retention;
 mod retriable_batches;
 mod roll;
@@ -78,6 +84,7 @@ mod throttle;
 mod truncate;
 mod truncated;
 mod truncated_file;
+mod txn_checksums;
 mod txn_index_recovery;
 mod types;
 mod upkeep;
@@ -89,8 +96,10 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+pub use checked_read::{Copies, DamagedBatches};
 pub use checkpoints::ExpectedTruncation;
 pub(crate) use compaction_types::{CompactionError, DirtyRange};
+pub(crate) use freshness::FRESH_MS;
 pub(crate) use future::FutureLog;
 use highwater_host::aside;
 pub(crate) use holes::check_complete;
@@ -101,6 +110,7 @@ pub use outdated::OutdatedLog;
 use parking_lot::{Mutex, RwLock};
 pub(crate) use recovery_mark::RECOVERY_MARK;
 pub use removals::{CopySource, Removals};
+pub use repair::Likeness;
 use roll_clock::RollClock;
 pub use status::LogStatus;
 pub(crate) use throttle::Throttle;
@@ -114,7 +124,7 @@ pub use crate::index::AbortedTxn;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::log_dir::LogDir;
-use crate::producer_state::ProducerStateManager;
+use crate::producer_state::{AppendTimes, ProducerStateManager};
 use crate::record_batch::BatchHeader;
 use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, Segment};
@@ -219,8 +229,13 @@ pub struct Log {
     is_incomplete: AtomicBool,
     /// The known [`holes`], in order of their offsets.
     holes: RwLock<Vec<holes::Hole>>,
-    /// See [`Log::take_replaced_stand_in`].
-    replaced_stand_in: Mutex<Option<i64>>,
+    damage: checked_read::DamageList,
+    freshness: freshness::Freshness,
+    /// The cleaning lock, held by a pass of compaction and by a repair that replaces a segment.
+    cleaning: Mutex<()>,
+    compaction_failure: Mutex<Option<compaction_types::CompactionFailure>>,
+    /// See [`Log::restored_offset`]; -1 for none.
+    restored_offset: AtomicI64,
     /// The files in which truncations have kept the removed batches; see [`truncated`].
     truncated: Mutex<Vec<TruncatedFile>>,
     removals: removals::RemovalState,
@@ -235,7 +250,7 @@ pub struct Log {
     is_closed: AtomicBool,
     /// Why the log is offline: it could not be read, written or forced to disk.
     failure: OnceLock<StorageError>,
-    on_shortened: retention::OnShortened,
+    on_shortened: retention::Callback,
     epochs: RwLock<LeaderEpochCache>,
     /// The flushing lock. A thread that has waited for it often finds its batches flushed by the previous holder.
     flushing: Mutex<()>,
@@ -269,6 +284,8 @@ struct Rewrites {
     appended_at_snapshot: u64,
     /// Whether the last sweep postponed the flush for such a snapshot because of a burst of appends.
     is_flush_put_off: bool,
+    /// The text of the file of [`txn_checksums`].
+    txn_checksums: String,
 }
 
 /// The state that the writer lock guards.
@@ -280,6 +297,7 @@ struct Writer {
     /// The header of the log's last batch. `None` from a start or a truncation until the next append.
     last_batch: Option<BatchHeader>,
     producers: ProducerStateManager,
+    append_times: AppendTimes,
     /// A failed append may have left bytes behind the published end, in the file or only on disk.
     tail_is_dirty: bool,
     /// When the oldest unflushed record was appended, for `flush.ms`.

@@ -30,10 +30,11 @@ use super::journal_replay::replay;
 use super::listing::{Listing, remove};
 use super::producer_recovery::recover_producers;
 use super::producers::Replay;
-use super::recovery::{Tail, Trust, rebuild_missing_indexes, recover_segment};
+use super::recovery::{OnDisk, Tail, Trust, rebuild_missing_indexes, recover_segment};
 use super::recovery_mark::{RECOVERY_MARK, RecoveryMark};
 use super::roll_clock::RollClock;
 use super::truncated_file::TruncatedFile;
+use super::txn_checksums::find_damaged_txn_indexes;
 use super::{Location, Log, NO_UNSTABLE_OFFSET, Rewrites, Writer};
 use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
 use crate::errors::{ReadError, StorageError};
@@ -41,9 +42,10 @@ use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::log_dir::LogDir;
 use crate::producer_state::{ProducerMemory, ProducerStateManager};
+use crate::segment::check::UNKNOWN_END;
 use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, Segment};
-use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
+use crate::types::{CLUSTER_METADATA_TOPIC, LeaderEpoch, TopicPartition};
 
 #[derive(Debug)]
 pub(crate) struct OpenLog {
@@ -91,6 +93,16 @@ impl OpenLog {
         }
         let journaled_below = tails.last().map_or(0, |it| it.end().previous.next_offset);
         let synced_below = self.recovery_point.max(journaled_below);
+        let on_disk = OnDisk {
+            flushed_below: self.recovery_point.max(marked_below),
+            synced_below: synced_below.max(marked_below),
+            keeps_damage: !self.is_metadata(),
+            end_offset: match self.recovery_point {
+                end_offset @ 1.. if self.was_clean => end_offset,
+                _ => UNKNOWN_END,
+            },
+            is_compacted: self.config.cleanup_policy.compact || listing.has_whole_from,
+        };
         let trust = match &mark {
             _ if self.was_clean => Trust::Headers,
             // From the last batch before the mark, so that its segment is completed even if it was being rolled.
@@ -98,7 +110,7 @@ impl OpenLog {
             None => Trust::NothingFrom(self.recovery_point),
         };
         let (mut segments, mut tail) =
-            self.recover_segments(&dir, &mut listing, segments, trust)?;
+            self.recover_segments(&dir, &mut listing, segments, trust, on_disk)?;
         self.look_for_lost_end(&mut listing, tail.next_offset, synced_below)?;
         let least_end_offset = self.recovery_point.max(self.log_start_offset.unwrap_or(0));
         mark.take_if(|mark| tail.next_offset < mark.offset().max(least_end_offset));
@@ -126,8 +138,12 @@ impl OpenLog {
             stand_ins.extend(listing.take_stand_ins(&dir)?);
             listing.logs.retain(|at| !stand_ins.contains_key(at));
             let all = self.open_segments(&dir, &listing)?;
-            (segments, tail) =
-                self.recover_segments(&dir, &mut listing, all, Trust::NothingFrom(offset))?;
+            let (trust, end_offset) = (Trust::NothingFrom(offset), UNKNOWN_END);
+            let on_disk = OnDisk {
+                end_offset,
+                ..on_disk
+            };
+            (segments, tail) = self.recover_segments(&dir, &mut listing, all, trust, on_disk)?;
             self.look_for_lost_end(&mut listing, tail.next_offset, synced_below)?;
             self.log_dir
                 .recovery_points
@@ -186,14 +202,21 @@ impl OpenLog {
             &epochs,
         )?;
         mark.take_if(|_| have_changed);
-        let now_ms = self.now_ms;
+        let txn_checksums = find_damaged_txn_indexes(&dir, &mut listing, &segments)?;
+        let (now_ms, expiration_ms) = (self.now_ms, self.producer_id_expiration_ms);
+        // The journal has the true epoch of its last batch. If the checkpoint agrees, a power cut has not taken that.
+        let journaled = (tails.last().map(|tail| tail.end().previous)).filter(|last| {
+            epochs.epoch_for_offset(last.next_offset - 1) == Some(LeaderEpoch(last.epoch))
+        });
+        let written_below = journaled.map_or(0, |last| last.next_offset);
+        let epochs = (epochs, written_below.max(self.recovery_point));
         let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
+        log.expire_recovered_producers(now_ms, expiration_ms);
         *log.start_file.lock() = start_file;
+        log.rewriting.lock().txn_checksums = txn_checksums;
         let has_holes = !holes.is_empty();
         log.set_holes(holes, &stand_ins);
-        if have_changed {
-            log.note_replaced_stand_in(&listing, &extents);
-        }
+        log.load_restored_offset(&listing, if have_changed { &extents } else { &[] })?;
         if listing.has_removals {
             log.load_removals()?;
         }
@@ -210,6 +233,7 @@ impl OpenLog {
                 tracing::warn!(%error, "cannot remove truncated gaps from their file, trying again later");
             }
         }
+        log.list_recovered_damage()?;
         let flushed = if has_holes {
             // The recovery point must pass the holes, or the next crash would cost all records behind them.
             log.checkpoint_flushed_below(log.log_end_offset())
@@ -306,6 +330,7 @@ impl OpenLog {
         listing: &mut Listing,
         mut segments: Vec<Segment>,
         trust: Trust,
+        on_disk: OnDisk,
     ) -> Result<(Vec<Segment>, Tail), StorageError> {
         let interval = self.config.index_interval_bytes;
         let index = match trust {
@@ -318,10 +343,21 @@ impl OpenLog {
         let mut later = VecDeque::from(segments.split_off(index));
         while let Some(mut segment) = later.pop_front() {
             let is_active = later.is_empty();
+            let end_offset = (later.front()).map_or(on_disk.end_offset, Segment::base_offset);
+            let on_disk = OnDisk {
+                end_offset,
+                ..on_disk
+            };
             let mut truncate = |segment: &mut Segment, damage: &Damage| {
                 self.truncate_at(listing, segment, damage, &mut later)
             };
-            let tail = recover_segment(&mut segment, trust, &mut truncate, interval, is_active)?;
+            let tail = recover_segment(
+                &mut segment,
+                (trust, on_disk),
+                &mut truncate,
+                interval,
+                is_active,
+            )?;
             if let Some(next) = later.front()
                 && self.is_lost_in_crash(listing, &segment, tail.next_offset, next)
                 && !self.is_wide_gap(listing, tail.next_offset, next)?
@@ -438,7 +474,7 @@ impl OpenLog {
         topic_id: Option<crate::types::TopicId>,
         segments: Vec<Arc<Segment>>,
         tail: Tail,
-        mut epochs: LeaderEpochCache,
+        (mut epochs, written_below): (LeaderEpochCache, i64),
         mark: Option<&RecoveryMark>,
     ) -> Result<Log, StorageError> {
         let first_offset = segments.first().map_or(0, |first| first.base_offset());
@@ -450,6 +486,7 @@ impl OpenLog {
             segments: &segments,
             start_offset: log_start_offset,
             end_offset: log_end_offset,
+            written_below,
         };
         check.run(&mut epochs)?;
         let mut producers = ProducerStateManager::within(
@@ -469,7 +506,6 @@ impl OpenLog {
             end_offset: log_end_offset,
             high_watermark,
             now_ms: self.now_ms,
-            expiration_ms: self.producer_id_expiration_ms,
         };
         if listing.has_evicted {
             load_evicted_files(&mut producers, &mut replay, &segments)?;
@@ -524,7 +560,11 @@ impl OpenLog {
             has_unsynced_deletion: AtomicBool::new(false),
             is_incomplete: AtomicBool::new(listing.is_incomplete),
             holes: RwLock::default(),
-            replaced_stand_in: Mutex::default(),
+            damage: Default::default(),
+            freshness: Default::default(),
+            cleaning: Mutex::default(),
+            compaction_failure: Mutex::default(),
+            restored_offset: AtomicI64::new(-1),
             truncated: Mutex::new(listing.truncated.clone()),
             removals: Default::default(),
             outdated: Default::default(),
@@ -540,6 +580,7 @@ impl OpenLog {
                 roll_clock: clock,
                 last_batch: None,
                 producers,
+                append_times: Default::default(),
                 tail_is_dirty: false,
                 unflushed_since_ms: None,
                 unflushed_records: 0,

@@ -136,10 +136,29 @@ impl Log {
         }
     }
 
-    /// Forgets the producers without an open transaction whose last batch is at least `expiration_ms` old.
+    /// Forgets the producers without an open transaction that have appended nothing for `expiration_ms`.
     pub(crate) fn expire_producers(&self, now_ms: i64, expiration_ms: i64) {
         let mut writer = self.writer.lock();
-        writer.producers.remove_expired(now_ms, expiration_ms);
+        let old_below = writer.append_times.older_than(expiration_ms, now_ms);
+        (writer.producers).remove_expired(now_ms, expiration_ms, old_below);
+    }
+
+    /// As [`Self::expire_producers`] for a log that was just opened, where only the files' times tell of the appends.
+    pub(super) fn expire_recovered_producers(&self, now_ms: i64, expiration_ms: i64) {
+        if self.producer_count() == 0 && !self.has_evicted_files.load(Ordering::Relaxed) {
+            return;
+        }
+        let segments = self.segments.load_full();
+        let modified_ms = |it: &Arc<Segment>| it.modified_ms().unwrap_or(now_ms).min(now_ms);
+        let is_old = |it: &Arc<Segment>| now_ms - modified_ms(it) >= expiration_ms;
+        // Without the last old segment, a busy log whose broker restarts often would never forget a producer.
+        let last_old = segments.as_slice().partition_point(is_old).checked_sub(1);
+        for index in last_old.into_iter().chain([segments.as_slice().len() - 1]) {
+            let end = segments.end_offset_of(index, self.log_end_offset());
+            let time_ms = modified_ms(&segments.as_slice()[index]);
+            self.writer.lock().append_times.on_append(end, end, time_ms);
+            self.expire_producers(now_ms, expiration_ms);
+        }
     }
 
     /// Begins the verification of a transactional batch whose first sequence is `sequence` (KIP-890). Returns the guard
@@ -236,7 +255,8 @@ impl Log {
             self.check_open()?;
             Ok(found?.0)
         };
-        match search(&self.segments.load()) {
+        // The next sweep rebuilds a damaged index.
+        match search(&self.segments.load()).inspect_err(|_| self.note_use()) {
             Err(ReadError::Storage(error)) if error.is_retired() => {
                 aside::run(|| self.with_segments(search))
             }
@@ -258,7 +278,7 @@ impl Log {
         let first_offset = first.map_or(replay.log_start_offset, |first| first.base_offset());
         let from = load_snapshot(producers, replay, first_offset)?;
         end_compacted_transactions(producers, segments, from, replay.end_offset)?;
-        let (mut is_complete, mut has_damaged_marker) = (true, false);
+        let (mut is_complete, mut has_skipped) = (true, false);
         for segment in &segments.as_slice()[segments.index_for(from)..] {
             let size = segment.size();
             let start = if from > segment.base_offset() {
@@ -274,8 +294,12 @@ impl Log {
             };
             is_complete &= segment.scan_readable(start, |header, bytes| {
                 if (from..replay.end_offset).contains(&header.base_offset) {
-                    // One wrong bit turns an abort into a commit.
-                    has_damaged_marker |= header.is_control() && verify_crc(bytes).is_err();
+                    // One wrong bit turns an abort into a commit, or the next batch into a duplicate.
+                    if header.producer_id != -1 && verify_crc(bytes).is_err() {
+                        segment.set_has_damage(true);
+                        has_skipped = true;
+                        return;
+                    }
                     if let Some(txn) = producers.apply(header, bytes) {
                         on_completed(segment, &txn);
                         if txn.last_offset < replay.high_watermark {
@@ -288,7 +312,9 @@ impl Log {
             })?;
         }
         producers.update_map_end_offset(replay.end_offset);
-        Ok(is_complete && !has_damaged_marker)
+        is_complete &= !has_skipped;
+        producers.incomplete_from = (!is_complete).then_some(from);
+        Ok(is_complete)
     }
 
     /// Tells rebuilt `producers` the high watermark, and publishes their first unstable offset to readers.
@@ -333,7 +359,6 @@ pub(super) struct Replay<'a> {
     /// The transactions that end below it are not remembered.
     pub(super) high_watermark: i64,
     pub(super) now_ms: i64,
-    pub(super) expiration_ms: i64,
 }
 
 /// Loads into `producers` the state from which the replay of batches begins: that stored in the `recovery-mark` file,
@@ -363,7 +388,7 @@ fn load_snapshot(
         }
         match snapshot_file::read_snapshot(&path) {
             Ok(snapshot) => {
-                load(producers, &snapshot, offset, replay, replay.expiration_ms);
+                load(producers, &snapshot, offset, replay);
                 return Ok(offset);
             }
             Err(StorageError::Corrupt { reason, .. }) => keep_file(&path, &reason)?,
@@ -372,8 +397,8 @@ fn load_snapshot(
     }
     if let Some(mark) = replay.mark {
         // Loaded as of `first_offset`, not the mark's offset, so that a snapshot stays due: no snapshot file has this
-        // state. As in a replay, expired producers stay unless they are many.
-        load(producers, &mark.producers, first_offset, replay, i64::MAX);
+        // state.
+        load(producers, &mark.producers, first_offset, replay);
         return Ok(mark.offset());
     }
     producers.clear(first_offset);
@@ -386,11 +411,10 @@ fn load(
     snapshot: &ProducerSnapshot,
     offset: i64,
     replay: &Replay<'_>,
-    expiration_ms: i64,
 ) {
     producers.clear(offset);
     for entries in snapshot.entries.chunks(RESTORED_AT_ONCE) {
-        producers.restore(entries, replay.now_ms, expiration_ms);
+        producers.restore(entries, replay.now_ms);
         write_evicted_if_due(producers, replay.dir);
     }
 }

@@ -4,6 +4,9 @@
 //! changed meanwhile. Only when its segment is one of hundreds that are being replaced at once does it wait for the new
 //! list.
 //!
+//! The batches are found by their headers, and then [checked](super::checked_read). Only [fresh](super::freshness) ones
+//! that are still in memory are served without that.
+//!
 //! For example, a segment has the batches 0–4, 5–9 and 10–14. A read from offset 7 with the upper bound 10 returns the
 //! whole batch 5–9, and the consumer skips offsets 5 and 6.
 
@@ -11,12 +14,18 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_host::clock;
 use highwater_host::read_errors::check_intact;
 
+use super::checked_read::Wanted;
 use super::{Log, LogRead};
 use crate::errors::{ReadError, StorageError};
+use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
+
+/// A read that must not wait checks so many bytes at most, which takes a few microseconds.
+const BRIEF_CHECK_BYTES: usize = 64 << 10;
 
 impl Log {
     /// Whole batches from the one that holds `fetch_offset` on, all below `upper_bound_offset` and from one
@@ -24,7 +33,8 @@ impl Log {
     /// when there is nothing below the bound. Finding the place may wait for the disk.
     ///
     /// # Errors
-    /// [`ReadError::OffsetOutOfRange`] outside log start and log end. After a read error the log is offline.
+    /// [`ReadError::OffsetOutOfRange`] outside log start and log end, and [`ReadError::CorruptMessage`] if the first
+    /// batch is damaged. After a read error the log is offline.
     pub fn read(
         &self,
         fetch_offset: i64,
@@ -32,14 +42,24 @@ impl Log {
         upper_bound_offset: i64,
         at_least_one_batch: bool,
     ) -> Result<LogRead, ReadError> {
-        self.with_segments(|_| {
-            self.read_now(
-                fetch_offset,
-                max_bytes,
-                upper_bound_offset,
-                at_least_one_batch,
-            )
-        })
+        let wanted = Wanted {
+            fetch_offset,
+            max_bytes,
+            upper_bound_offset,
+            at_least_one_batch,
+        };
+        let read = |segments: &SegmentList| {
+            match self.read_in(segments, wanted) {
+                Ok(unchecked) if fetch_offset >= upper_bound_offset.min(self.log_end_offset()) => {
+                    return Ok(unchecked);
+                }
+                Ok(unchecked) => unchecked.prefault()?,
+                Err(ReadError::CorruptMessage(_)) => {}
+                Err(error) => return Err(error),
+            }
+            self.read_checked(segments, wanted)
+        };
+        self.with_segments(|_| self.read_now(fetch_offset, read))
     }
 
     /// Calls `look` with the log's current segments, and returns its result. If it fails because a segment was
@@ -65,28 +85,17 @@ impl Log {
         }
     }
 
-    /// Like [`Log::read`], but never waits for a truncation, deletion or compaction that is replacing segments.
-    ///
-    /// # Errors
-    /// Those of [`Log::read`], and a storage error if the segment was deleted or replaced and the new list of segments
-    /// is not published yet.
-    pub(crate) fn read_now(
+    /// Calls `read`, which reads from `fetch_offset` on, with the current segments. Never waits for a truncation,
+    /// deletion or compaction that is replacing them, but fails with a storage error if it meets that.
+    fn read_now<T>(
         &self,
         fetch_offset: i64,
-        max_bytes: usize,
-        upper_bound_offset: i64,
-        at_least_one_batch: bool,
-    ) -> Result<LogRead, ReadError> {
+        read: impl Fn(&SegmentList) -> Result<T, ReadError>,
+    ) -> Result<T, ReadError> {
         let _call = self.begin_call();
         loop {
             let segments = self.segments.load_full();
-            let read = self.read_in(
-                &segments,
-                fetch_offset,
-                max_bytes,
-                upper_bound_offset,
-                at_least_one_batch,
-            );
+            let read = read(&segments);
             // A reader that waits at the log end opens no file, so the log may stay idle.
             if fetch_offset < self.log_end_offset() {
                 self.note_use();
@@ -176,8 +185,8 @@ impl Log {
         Ok(read)
     }
 
-    /// As [`Log::read`], but None where finding or reading the batches would wait for the disk: then call
-    /// `read_from_disk` and [`LogRead::prefault`] on a thread that may block.
+    /// As [`Log::read`], but None where finding, reading or checking the batches would take long: then call
+    /// `read_from_disk` on a thread that may block.
     ///
     /// # Errors
     /// Those of [`Log::read`].
@@ -188,37 +197,42 @@ impl Log {
         upper_bound_offset: i64,
         at_least_one_batch: bool,
     ) -> Result<Option<LogRead>, ReadError> {
-        let try_read = || {
-            let segments = self.segments.load_full();
-            if fetch_offset < self.log_end_offset().min(upper_bound_offset)
-                && let Some(segment) = segments.as_slice().get(segments.index_for(fetch_offset))
-                && !segment.is_resident_from(fetch_offset, max_bytes)?
-            {
-                return Ok(None);
-            }
-            let read = self.read_now(
-                fetch_offset,
-                max_bytes,
-                upper_bound_offset,
-                at_least_one_batch,
-            )?;
-            if place_of(&segments, &read)
-                .is_some_and(|(segment, range)| segment.lacks_margin(&range))
-            {
-                return Ok(None);
-            }
-            // The check above covered `max_bytes` of one segment. A larger first batch, or a read from the next segment,
-            // needs a check of its own.
-            let is_as_asked = read.records.len() <= max_bytes
-                && segments
-                    .as_slice()
-                    .get(segments.index_for(fetch_offset))
-                    .is_some_and(|segment| segment.base_offset() == read.segment_base_offset);
-            Ok((is_as_asked || read.records.is_empty() || read.is_resident()).then_some(read))
+        let wanted = Wanted {
+            fetch_offset,
+            max_bytes,
+            upper_bound_offset,
+            at_least_one_batch,
         };
-        match try_read() {
+        let read = |segments: &SegmentList| {
+            if fetch_offset >= self.log_end_offset().min(upper_bound_offset) {
+                return self.read_in(segments, wanted).map(Some);
+            }
+            let is_fresh = self.freshness.covers(fetch_offset, clock::now_ms());
+            let segment = &segments.as_slice()[segments.index_for(fetch_offset)];
+            let is_found_at_once = segment.is_resident_from(fetch_offset, max_bytes)?;
+            let read = match is_found_at_once.then(|| self.read_in(segments, wanted)) {
+                Some(Ok(read)) if read.is_resident() => read,
+                None | Some(Ok(_) | Err(ReadError::CorruptMessage(_))) => {
+                    if is_fresh {
+                        self.freshness.end();
+                    }
+                    return Ok(None);
+                }
+                Some(Err(error)) => return Err(error),
+            };
+            if place_of(segments, &read).is_some_and(|(it, range)| it.lacks_margin(&range)) {
+                Ok(None)
+            } else if is_fresh && !self.damage.is_any() && starts_at(&read, fetch_offset) {
+                Ok(Some(read))
+            } else if read.records.len() <= BRIEF_CHECK_BYTES {
+                self.read_checked(segments, wanted).map(Some)
+            } else {
+                Ok(None)
+            }
+        };
+        match self.read_now(fetch_offset, read) {
             Err(ReadError::Storage(error)) if error.is_retired() => Ok(None),
-            read => read.inspect_err(|error| self.note_if_absent(error)),
+            read => read,
         }
     }
 
@@ -230,16 +244,14 @@ impl Log {
         segment.next_read_ahead(range)
     }
 
-    /// Does one attempt of [`Log::read`]: whole batches from `fetch_offset` on, out of one of `segments`. The caller
-    /// checks afterwards that this list is still current.
-    fn read_in(
-        &self,
-        segments: &SegmentList,
-        fetch_offset: i64,
-        max_bytes: usize,
-        upper_bound_offset: i64,
-        at_least_one_batch: bool,
-    ) -> Result<LogRead, ReadError> {
+    /// Finds the `wanted` batches in one of `segments` by their headers, and checks nothing.
+    fn read_in(&self, segments: &SegmentList, wanted: Wanted) -> Result<LogRead, ReadError> {
+        let Wanted {
+            fetch_offset,
+            max_bytes,
+            upper_bound_offset,
+            at_least_one_batch,
+        } = wanted;
         self.check_open()?;
         let log_start_offset = self.log_start_offset();
         let log_end_offset = self.log_end_offset();
@@ -310,6 +322,11 @@ impl Log {
             .find(upper_bound_offset, size)?
             .map_or(size, |found| found.position))
     }
+}
+
+/// Whether the first batch of `read` holds `offset`. A damaged header before it can lead a search past that batch.
+fn starts_at(read: &LogRead, offset: i64) -> bool {
+    BatchHeader::parse(&read.records).is_ok_and(|first| first.base_offset <= offset)
 }
 
 /// The segment that `read` came from, and its byte range there. Use it only for reading ahead, since the segment may

@@ -7,8 +7,8 @@
 //!
 //! # Invariants
 //!
-//! - Batches below the recovery point were on disk, so their checksums are not verified here. A bad one is left for
-//!   readers to find, and does not cost the batches after it.
+//! - Damage that no crash can have caused [stays](OnDisk) in the segment, for readers to find and other replicas to
+//!   repair. It does not cost the batches after it.
 //! - Afterwards the indexes point only at batches that are in the segment.
 //!
 //! # Example
@@ -19,7 +19,8 @@
 
 use crate::errors::StorageError;
 use crate::index::{OffsetEntry, TimeEntry};
-use crate::record_batch::{BatchHeader, verify_crc};
+use crate::record_batch::{BatchHeader, verify_crc, was_transactional};
+use crate::segment::check::{CheckedBatches, Expected, Flaw, UNKNOWN_END};
 use crate::segment::{IndexBuilder, Segment};
 
 use super::damage::Damage;
@@ -32,6 +33,59 @@ pub(super) enum Trust {
     Headers,
     /// After a crash: every batch from this offset on is verified with its checksum.
     NothingFrom(i64),
+}
+
+/// What is known to have been whole on disk, so that damage there is no write that a crash has torn.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct OnDisk {
+    /// The batches below were on disk with their transaction indexes.
+    pub(super) flushed_below: i64,
+    /// The batches below were on disk. At least `flushed_below`.
+    pub(super) synced_below: i64,
+    /// Whether other replicas can repair the log. Nobody does that for the metadata log, but the quorum supplies what is
+    /// cut off.
+    pub(super) keeps_damage: bool,
+    /// Where the segment ended, or [`UNKNOWN_END`].
+    pub(super) end_offset: i64,
+    /// Whether gaps between batches are to be expected.
+    pub(super) is_compacted: bool,
+}
+
+impl OnDisk {
+    /// For a segment that has not been through a crash.
+    pub(super) fn until(end_offset: i64) -> Self {
+        Self {
+            flushed_below: end_offset,
+            synced_below: end_offset,
+            keeps_damage: true,
+            end_offset,
+            is_compacted: true,
+        }
+    }
+
+    /// Whether the log's last batch, with `header`, is one flipped bit away from continuing at `next_offset`, and nothing
+    /// vouches for that gap. A wrong offset would make the log look longer than those of the other replicas.
+    fn doubts_last(&self, header: &BatchHeader, next_offset: i64) -> bool {
+        self.end_offset == UNKNOWN_END
+            && !self.is_compacted
+            && header.records_count > 0
+            && (header.base_offset ^ next_offset).count_ones() == 1
+            && header.next_offset() > self.flushed_below
+    }
+
+    /// Whether `flaw` in the segment's `bytes` can stay in the log. The transactions behind `flushed_below` are rebuilt
+    /// from the batches, which only works around a single batch that is part of none.
+    fn keeps(&self, flaw: &Flaw, bytes: &[u8]) -> bool {
+        let bytes = &bytes[flaw.positions.start as usize..flaw.positions.end as usize];
+        let is_plain_batch = |header: BatchHeader| {
+            let is_one = header.size_in_bytes() == bytes.len() || verify_crc(bytes).is_ok();
+            is_one && !was_transactional(bytes, &header)
+        };
+        let header = bytes.first_chunk().map(BatchHeader::read);
+        flaw.hides_records()
+            && flaw.offsets.end != UNKNOWN_END
+            && (flaw.offsets.end <= self.flushed_below || header.is_some_and(is_plain_batch))
+    }
 }
 
 /// The end of a recovered segment, from which appends continue.
@@ -158,11 +212,11 @@ pub(super) fn rebuild_missing_indexes(
 }
 
 /// Verifies the end of `segment`, and makes its offset and time index match the batches. `trust` says how: only the
-/// last headers after a clean shutdown, or the checksums from an offset on after a crash. If it finds invalid bytes, it
-/// calls `truncate` to remove them. Returns the end offset and index state from which appends continue.
+/// last headers after a clean shutdown, or the checksums from an offset on after a crash. If it finds invalid bytes that
+/// were not `on_disk`, it calls `truncate` to remove them. Returns the end offset and index state from which appends continue.
 pub(super) fn recover_segment(
     segment: &mut Segment,
-    trust: Trust,
+    (trust, on_disk): (Trust, OnDisk),
     truncate: &mut impl FnMut(&mut Segment, &Damage) -> Result<(), StorageError>,
     index_interval_bytes: u32,
     is_active: bool,
@@ -183,7 +237,7 @@ pub(super) fn recover_segment(
         recover_from(
             segment,
             start,
-            trust,
+            (trust, on_disk),
             truncate,
             index_interval_bytes,
             is_active,
@@ -207,7 +261,7 @@ pub(super) fn recover_segment(
 fn recover_from(
     segment: &mut Segment,
     start: Start,
-    trust: Trust,
+    (trust, on_disk): (Trust, OnDisk),
     truncate: &mut impl FnMut(&mut Segment, &Damage) -> Result<(), StorageError>,
     index_interval_bytes: u32,
     is_active: bool,
@@ -217,39 +271,79 @@ fn recover_from(
         mut offsets,
         mut times,
     } = start;
-    let mut walked_any = false;
     let mut builder = IndexBuilder::after(times.last().copied());
     let mut found_times = FoundTimes::of(segment);
-    let mut next_offset = segment.base_offset();
-    let (size, reads_records) = (segment.size(), trust != Trust::Headers);
-    let end = segment.scan_with(
-        start_position,
-        size,
-        reads_records,
-        |position, header, bytes| {
-            check(header, bytes, next_offset, trust)?;
-            walked_any = true;
-            next_offset = header.next_offset();
-            if let Some((offset, time)) = builder.on_batch(header, position, index_interval_bytes) {
-                offsets.push(offset);
-                time.push_if_later(&mut times);
-            }
-            if let (Some(found), Some(max)) = (&mut found_times, builder.max_timestamp()) {
-                found.on_max(max);
-            }
-            Ok(())
-        },
-    )?;
-    if start_position > 0 && !walked_any {
-        return Ok(None);
-    }
-    if let Some(reason) = end.damage {
-        let damage = Damage {
-            position: end.position,
-            offset: next_offset,
-            reason,
+    let (size, base_offset) = (segment.size(), segment.base_offset());
+    let (mut next_offset, mut damage) = (base_offset, None);
+    if start_position < size {
+        let map = segment.map_for_scan(start_position, size, trust != Trust::Headers)?;
+        let expected = Expected {
+            end_offset: on_disk.end_offset,
+            skim_below: match trust {
+                Trust::Headers => i64::MAX,
+                Trust::NothingFrom(offset) => offset,
+            },
+            ..Expected::HEADERS
         };
+        let bytes = map.get(0..size as usize);
+        let mut batches = CheckedBatches::new(bytes, base_offset, start_position, expected);
+        while let Some(batch) = batches.next() {
+            match batch {
+                Ok(batch)
+                    if trust != Trust::Headers
+                        && batch.end_position() == size
+                        && (batch.position > start_position || start_position == 0)
+                        && on_disk.doubts_last(&batch.header, next_offset) =>
+                {
+                    damage = Some(Damage {
+                        position: batch.position,
+                        offset: next_offset,
+                        reason: "the offsets of the last batch do not continue the log".to_owned(),
+                    });
+                }
+                Ok(batch) => {
+                    next_offset = batch.header.next_offset();
+                    let due = builder.on_batch(&batch.header, batch.position, index_interval_bytes);
+                    if let Some((offset, time)) = due {
+                        offsets.push(offset);
+                        time.push_if_later(&mut times);
+                    }
+                    if let (Some(found), Some(max)) = (&mut found_times, builder.max_timestamp()) {
+                        found.on_max(max);
+                    }
+                }
+                Err(fault) => {
+                    // Bytes that could not be read must not be cut off as a torn tail.
+                    segment.check_readable()?;
+                    let position = batches.position();
+                    if start_position > 0 && position == start_position {
+                        return Ok(None);
+                    }
+                    let found = Damage {
+                        position,
+                        offset: next_offset,
+                        reason: fault.to_string(),
+                    };
+                    let was_whole = on_disk.keeps_damage
+                        && (next_offset < on_disk.synced_below
+                            || !found.has_unwritten_sector(segment)?);
+                    let flaw = was_whole.then(|| batches.pass(&fault));
+                    let Some(flaw) = flaw.filter(|flaw| on_disk.keeps(flaw, bytes)) else {
+                        damage = Some(found);
+                        break;
+                    };
+                    next_offset = flaw.offsets.end;
+                    builder.on_damage();
+                    segment.set_has_damage(true);
+                }
+            }
+        }
+        segment.check_readable()?;
+    }
+    if let Some(damage) = damage {
+        let has_damage = segment.has_damage();
         truncate(segment, &damage)?;
+        segment.set_has_damage(has_damage);
     }
     // A roll adds the largest timestamp as the last entry.
     if let Some(max) = builder.max_timestamp()
@@ -263,25 +357,6 @@ fn recover_from(
         next_offset,
         index_builder: builder,
     }))
-}
-
-/// Checks one batch during recovery: its offsets must not go back behind `next_offset`, and its checksum must match
-/// unless `trust` covers it. The error is the reason.
-fn check(header: &BatchHeader, bytes: &[u8], next_offset: i64, trust: Trust) -> Result<(), String> {
-    if header.base_offset < next_offset || header.last_offset_delta < 0 {
-        return Err(format!(
-            "a batch has the invalid offsets {} to {}, where offset {next_offset} or later was expected",
-            header.base_offset,
-            header.last_offset()
-        ));
-    }
-    match trust {
-        Trust::NothingFrom(offset) if header.last_offset() >= offset => {
-            verify_crc(bytes).map_err(|error| error.to_string())
-        }
-        // A bad checksum below the recovery point is for readers to find; it must not cost the batches after it.
-        _ => Ok(()),
-    }
 }
 
 /// Makes `offsets` and `times` the contents of the segment's sparse indexes, unless the files match already.

@@ -26,20 +26,23 @@ use crate::log_config::LogConfig;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
-/// The callback that [`Log::on_shortened`] has registered.
+/// A function that the owner of a log has registered, if any.
 #[derive(Default)]
-pub(super) struct OnShortened(Mutex<Option<Box<dyn Fn() + Send>>>);
+pub(super) struct Callback(Mutex<Option<Box<dyn Fn() + Send>>>);
 
-impl OnShortened {
-    /// Calls the registered callback, if any, to report that the log start offset has moved or the log was truncated.
+impl Callback {
+    pub(super) fn set(&self, callback: impl Fn() + Send + 'static) {
+        *self.0.lock() = Some(Box::new(callback));
+    }
+
     pub(super) fn call(&self) {
         self.0.lock().iter().for_each(|callback| callback());
     }
 }
 
-impl fmt::Debug for OnShortened {
+impl fmt::Debug for Callback {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("OnShortened")
+        f.write_str("Callback")
     }
 }
 
@@ -47,7 +50,7 @@ impl Log {
     /// Registers `callback` to be called whenever the log start offset has moved or the log was truncated. It replaces
     /// any earlier callback, and may run under the log's locks.
     pub fn on_shortened(&self, callback: impl Fn() + Send + 'static) {
-        *self.on_shortened.0.lock() = Some(Box::new(callback));
+        self.on_shortened.set(callback);
     }
 
     /// Raises the log start offset to `offset` (DeleteRecords), durably, and returns the resulting log start offset. An

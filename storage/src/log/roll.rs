@@ -47,6 +47,24 @@ impl Log {
             .map(drop)
     }
 
+    /// Rolls the active segment of a compacted log if its first batch is older than `max.compaction.lag.ms`. Without
+    /// further appends, it would never be compacted.
+    pub(crate) fn roll_if_compaction_is_overdue(&self, now_ms: i64) -> Result<(), StorageError> {
+        let config = self.config.load_full();
+        if config.max_compaction_lag_ms == i64::MAX || self.check_open().is_err() {
+            return Ok(());
+        }
+        let mut writer = self.writer.lock();
+        let active = self.active_segment()?;
+        if active.size() > 0
+            && writer.roll_clock.waited_ms(&active, now_ms, now_ms) > config.max_compaction_lag_ms
+        {
+            self.check_open()?;
+            self.roll(&mut writer, &config, now_ms)?;
+        }
+        Ok(())
+    }
+
     /// Ends the active segment and begins one at the log's end. After an error nothing has changed, or the log is
     /// offline.
     pub(super) fn roll(

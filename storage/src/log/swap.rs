@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use highwater_host::fs;
 use parking_lot::MutexGuard;
 
 use super::{CompactionError, Log, Rewrites};
@@ -14,7 +15,7 @@ use crate::index::{OffsetEntry, TimeEntry, can_index};
 use crate::log_config::LogConfig;
 use crate::mapped_file::check_spare_descriptors;
 use crate::segment::list::SegmentList;
-use crate::segment::{CLEANED_SUFFIX, LOG_FIRST, LOG_LAST, SWAP_SUFFIX, Segment};
+use crate::segment::{CLEANED_SUFFIX, LOG_FIRST, LOG_LAST, SWAP_SUFFIX, Segment, file_name};
 
 impl Log {
     /// Takes the rewriting lock, which guards the replacement of segments. Fails if the log is not open, or its count
@@ -29,6 +30,36 @@ impl Log {
             return Err(CompactionError::Outdated);
         }
         Ok(rewrites)
+    }
+
+    /// Forces `cleaned` to disk, with the modification time of `last`, the last segment that it is to replace.
+    pub(super) fn finish_cleaned(
+        &self,
+        cleaned: &Segment,
+        last: &Segment,
+    ) -> Result<(), StorageError> {
+        if let Err(error) = cleaned.copy_modified_time(last) {
+            tracing::debug!(
+                segment = %cleaned.path().display(), %error,
+                "cannot preserve the modification time of a compacted segment"
+            );
+        }
+        let synced = self.location().log_dir.disk().sync(cleaned);
+        synced.map_err(|error| StorageError::io("flush", cleaned.path(), error.into_source()))?;
+        cleaned.close();
+        Ok(())
+    }
+
+    /// Removes the files of `cleaned` after an error.
+    pub(super) fn remove_cleaned(&self, cleaned: &Segment) {
+        // A swap that failed halfway is finished or undone by the next start, which needs these files for it.
+        if self.failure().is_none() {
+            for kind in LOG_FIRST {
+                let name = file_name(cleaned.base_offset(), kind);
+                // The next start removes what stays.
+                let _ = fs::remove_file(self.dir().join(format!("{name}{CLEANED_SUFFIX}")));
+            }
+        }
     }
 
     /// Puts `cleaned`, a compacted segment that is on disk, in the place of the segments `group` that it was made from.
@@ -67,6 +98,7 @@ impl Log {
         let removals = removed_below
             .map(|offset| self.begin_removal(offset))
             .transpose()?;
+        self.forget_txn_checksums(&mut rewrites);
         let new = self
             .swap_files(base_offset, group)
             .inspect_err(|error| self.set_failed(error.clone()))?;

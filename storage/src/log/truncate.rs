@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 use super::evicted_producers::load_evicted_files;
 use super::listing::{LOST_SUFFIX, remove};
 use super::producers::Replay;
-use super::recovery::{Trust, recover_segment};
+use super::recovery::{OnDisk, Trust, recover_segment};
 use super::recovery_mark::RECOVERY_MARK;
 use super::roll_clock::RollClock;
 use super::{Log, Rewrites, Writer};
@@ -190,7 +190,8 @@ impl Log {
         let mut active = last.prefix(&self.location().dir, size, new_end, &config)?;
         // Damage among the batches that stay is for readers to find.
         let (leave, interval) = (&mut |_: &mut _, _: &_| Ok(()), config.index_interval_bytes);
-        let tail = recover_segment(&mut active, Trust::Headers, leave, interval, true)?;
+        let known = (Trust::Headers, OnDisk::until(new_end));
+        let tail = recover_segment(&mut active, known, leave, interval, true)?;
         let active = Arc::new(active);
         writer.index_builder = tail.index_builder;
         writer.roll_clock = RollClock::of_old_segment(0);
@@ -229,8 +230,12 @@ impl Log {
         Ok(())
     }
 
-    /// Rebuilds producer state for a log that was truncated to `end_offset`.
-    fn reload_producers(&self, writer: &mut Writer, end_offset: i64) -> Result<(), StorageError> {
+    /// Rebuilds producer state for a log that was repaired, or truncated to `end_offset`.
+    pub(super) fn reload_producers(
+        &self,
+        writer: &mut Writer,
+        end_offset: i64,
+    ) -> Result<(), StorageError> {
         let mut replay = Replay {
             dir: &self.location().dir,
             may_have_snapshots: true,
@@ -240,8 +245,6 @@ impl Log {
             end_offset,
             high_watermark: self.high_watermark(),
             now_ms: highwater_host::clock::now_ms(),
-            // The next retention check forgets expired producers.
-            expiration_ms: i64::MAX,
         };
         let segments = self.segments.load_full();
         if !writer.producers.evicted_files().is_empty() {

@@ -308,9 +308,11 @@ impl Log {
     }
 
     /// Removes the `recovery-mark` file, which lets a start skip verifying batches, since a truncation or a move makes
-    /// it invalid. The whole log then counts as not covered, so that a new one is soon written.
+    /// it invalid. The whole log then counts as not covered, so that a new one is soon written. The checksums of the
+    /// transaction indexes go too.
     pub(super) fn forget_mark(&self, rewrites: &mut Rewrites, writer: &mut Writer) {
         self.remove_mark();
+        self.forget_txn_checksums(rewrites);
         rewrites.unmarked_bytes = self.size_in_bytes();
         writer.last_batch = None;
         self.note_use();

@@ -233,16 +233,19 @@ impl LogManager {
     }
 
     /// The part of `log` that is due for compaction. `None` if nothing is, the log is being moved, or its compaction
-    /// waits for space or has failed for good.
+    /// waits for space or after a failure.
     fn due_range(&self, log: &Log, now_ms: i64) -> Option<DirtyRange> {
         let topic_partition = log.topic_partition();
         // A move would have to copy the compacted segments again.
-        if self.is_moving(topic_partition) || self.uncleanable.lock().contains(topic_partition) {
+        if self.is_moving(topic_partition) || log.is_compaction_paused(now_ms) {
             return None;
         }
         let postponed = self.passes.postponed.lock().get(topic_partition).copied();
         if postponed.is_some_and(|pass| !pass.is_over(space_for_compaction(log), now_ms)) {
             return None;
+        }
+        if let Err(error) = log.roll_if_compaction_is_overdue(now_ms) {
+            tracing::warn!(%topic_partition, %error, "cannot roll a segment whose compaction is overdue");
         }
         log.dirty_range(now_ms).unwrap_or_else(|error| {
             tracing::error!(%topic_partition, %error, "cannot determine whether compaction is due");
@@ -268,13 +271,11 @@ impl LogManager {
             Ok(()) => true,
             Err(CompactionError::Stopped) => false,
             Err(CompactionError::Damaged(reason)) => {
+                let pause_ms = log.on_compaction_failed(reason.clone(), now_ms);
                 tracing::error!(
-                    topic_partition = %log.topic_partition(), reason,
-                    "compaction failed, not trying again until the broker restarts"
+                    topic_partition = %log.topic_partition(), reason, pause_ms,
+                    "compaction failed, trying again after a pause"
                 );
-                self.uncleanable
-                    .lock()
-                    .insert(log.topic_partition().clone());
                 true
             }
             Err(error) => {

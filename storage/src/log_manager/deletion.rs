@@ -186,7 +186,6 @@ impl LogManager {
     /// or `None` if there is no such log.
     fn end_log(&self, topic_partition: &TopicPartition) -> Option<i64> {
         let log = self.logs.write().remove(topic_partition);
-        self.uncleanable.lock().remove(topic_partition);
         self.moves.running.lock().remove(topic_partition);
         let was_offline = self.offline.lock().remove(topic_partition).is_some();
         let Some(log) = log else {

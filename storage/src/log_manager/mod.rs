@@ -44,7 +44,7 @@ mod unloaded;
 mod unusable;
 mod upkeep;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -97,8 +97,6 @@ pub struct LogManager {
     offline: Mutex<BTreeMap<TopicPartition, StorageError>>,
     /// Changes under the `changing` lock.
     pending_removals: Mutex<BTreeMap<TopicPartition, Vec<PendingRemoval>>>,
-    /// Partitions whose compaction failed for good.
-    uncleanable: Mutex<HashSet<TopicPartition>>,
     passes: Passes,
     cleaner_throttle: Throttle,
     /// Held to create, delete or move a log, so that those changes happen one at a time.
@@ -174,7 +172,6 @@ impl LogManager {
             in_use: Arc::default(),
             offline: Mutex::default(),
             pending_removals: Mutex::default(),
-            uncleanable: Mutex::default(),
             passes: Passes::default(),
             changing: Mutex::default(),
             next_dir: AtomicUsize::new(0),

@@ -10,6 +10,7 @@ mod reconfiguring;
 mod vanished;
 
 use super::*;
+use crate::log::tests::{files, flip};
 use crate::record_batch::RecordBatchBuilder;
 use crate::types::{AppendOrigin, LeaderEpoch};
 
@@ -511,4 +512,54 @@ fn the_cleaner_compacts_the_dirtiest_log() {
     assert!(!logs.run_cleaner(NOW_MS));
     assert!(log.size_in_bytes() < before);
     assert_eq!(log.log_end_offset(), 20);
+}
+
+/// A manager with one compacted log that has these further settings.
+fn with_compacted(dir: &Path, settings: &[(&str, &str)]) -> (LogManager, Arc<Log>) {
+    let logs = open(&[dir]);
+    let overrides = [&[("cleanup.policy", "compact")], settings].concat();
+    let config = LogConfig::from_overrides(&BTreeMap::new(), overrides).expect("valid");
+    let log = logs.get_or_create(&tp("t", 0), None, config, NOW_MS);
+    (logs, log.expect("created"))
+}
+
+#[test]
+fn the_cleaner_rolls_a_quiet_log_once_its_compaction_is_overdue() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (logs, log) = with_compacted(dir.path(), &[("max.compaction.lag.ms", "1000")]);
+    (0..5).for_each(|_| append(&log));
+    let before = log.size_in_bytes();
+    assert!(!logs.run_cleaner(NOW_MS + 1000));
+    assert!(logs.run_cleaner(NOW_MS + 1001));
+    assert_eq!(log.size_in_bytes(), before / 5);
+    assert!(!logs.run_cleaner(NOW_MS + 5000));
+}
+
+#[test]
+fn a_jitter_above_the_compaction_lag_does_not_roll_at_every_batch() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let settings = [
+        ("max.compaction.lag.ms", "60000"),
+        ("segment.jitter.ms", "600000000"),
+    ];
+    let (_logs, log) = with_compacted(dir.path(), &settings);
+    (0..20).for_each(|_| append(&log));
+    assert_eq!(files(&log.dir(), ".log").len(), 1);
+}
+
+#[test]
+fn a_failed_compaction_is_tried_again_after_a_growing_pause() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (logs, log) = with_compacted(dir.path(), &[("internal.segment.bytes", "200")]);
+    (0..20).for_each(|_| append(&log));
+    let first = &files(&log.dir(), ".log")[0];
+    flip(first, 65);
+    let passes = [0, 4999, 5000, 14_999].map(|after_ms| logs.run_cleaner(NOW_MS + after_ms));
+    assert_eq!(passes, [true, false, true, false]);
+    assert!(log.compaction_failure().is_some());
+    flip(first, 65);
+    let before = log.size_in_bytes();
+    assert!(logs.run_cleaner(NOW_MS + 15_000));
+    assert_eq!(log.compaction_failure(), None);
+    assert!(log.size_in_bytes() < before);
 }

@@ -49,7 +49,7 @@ pub struct ProducerStateEntry {
     pub producer_epoch: i16,
     /// Epoch of the coordinator that wrote its last transaction marker, -1 if none did.
     pub coordinator_epoch: i32,
-    /// Timestamp in ms of its last batch or marker; its age decides when the producer is forgotten.
+    /// Timestamp in ms of its last batch or marker; the producer is not forgotten while that is recent.
     pub last_timestamp: i64,
     /// First offset of its open transaction.
     pub current_txn_first_offset: Option<i64>,

@@ -64,6 +64,8 @@ pub struct ProducerStateManager {
     unreplicated_txns: BTreeMap<i64, i64>,
     /// Only a leader has any; they are in no batch and no snapshot.
     pub(crate) verifications: Verifications,
+    /// Where the last replay began, if it had to skip damaged batches.
+    pub(crate) incomplete_from: Option<i64>,
     map_end_offset: i64,
     last_snapshot_offset: i64,
     /// `None` in a log that belongs to no broker, which has no limit.
@@ -92,6 +94,7 @@ impl ProducerStateManager {
             ongoing_txns: BTreeMap::new(),
             unreplicated_txns: BTreeMap::new(),
             verifications: Verifications::default(),
+            incomplete_from: None,
             map_end_offset: 0,
             last_snapshot_offset: 0,
             memory: memory.map(|it| (Arc::clone(it), Tally::new(&it.account))),

@@ -24,6 +24,7 @@
 //! | a commit marker, at offset 105 | the last stable offset stays at 100 until the high watermark reaches 106 |
 //! | sequences 0 to 4 again, after that marker | refused as out of order |
 
+mod append_times;
 mod compaction;
 mod entry;
 pub(crate) mod evicted_file;
@@ -34,6 +35,7 @@ mod snapshot;
 pub mod snapshot_file;
 mod verification;
 
+pub(crate) use append_times::AppendTimes;
 pub use entry::{BatchMetadata, ProducerStateEntry};
 pub use history::HistoryScan;
 pub(crate) use manager::read_marker;

@@ -55,6 +55,11 @@ impl IndexBuilder {
         is_due.then_some((OffsetEntry { offset, position }, max))
     }
 
+    /// Notes that damage precedes the next batch, which therefore gets entries.
+    pub(crate) fn on_damage(&mut self) {
+        self.bytes_since_last_entry = u32::MAX;
+    }
+
     /// The largest timestamp so far, and the last offset of the batch that has it; None without batches.
     pub(crate) fn max_timestamp(&self) -> Option<TimeEntry> {
         self.max_timestamp

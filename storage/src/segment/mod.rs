@@ -23,6 +23,7 @@
 //! To find offset 135, the index gives position 6,000, and a walk over the batch headers from there ends at 9,000. For
 //! offset 115 the index has no entry, so the walk begins at position 0.
 
+pub(crate) mod check;
 mod file_names;
 mod index_builder;
 pub(crate) mod list;
@@ -222,6 +223,17 @@ impl Segment {
         written.map_err(|error| StorageError::io("append to", self.path(), error))
     }
 
+    /// Writes `batches` over the damaged bytes at `position`, which no reader was given.
+    pub(crate) fn overwrite(&self, position: u32, batches: &[u8]) -> Result<(), StorageError> {
+        self.note_use();
+        let written = (self.log).write_at(position.into(), &mut [IoSlice::new(batches)]);
+        // Indexes that were built around the damage lack its timestamps.
+        if self.has_damage() {
+            self.needs_repair.store(true, Ordering::Relaxed);
+        }
+        written.map_err(|error| StorageError::io("repair", self.path(), error))
+    }
+
     /// Cuts the `.log` file back to the size that readers see, to remove what a failed append may have left behind it.
     pub(crate) fn truncate_unpublished(&self) -> Result<(), StorageError> {
         self.check_readable()?;
@@ -327,6 +339,10 @@ impl Segment {
     /// Whether a walk has met damage, behind which there may be batches whose timestamps are not known.
     pub(crate) fn has_damage(&self) -> bool {
         self.has_damage.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_has_damage(&self, has_damage: bool) {
+        self.has_damage.store(has_damage, Ordering::Relaxed);
     }
 
     /// Records that an index does not match the batches, so that the next sweep rebuilds the sparse indexes.

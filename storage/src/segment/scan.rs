@@ -1,12 +1,13 @@
 //! Finding batches in a segment: by offset with the index's help, by position, and by walking over all of them.
 
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
 
-use crate::errors::{ReadError, StorageError, is_transient};
+use crate::errors::{ReadError, StorageError};
 use crate::index::{OffsetEntry, TimeEntry};
 use crate::mapped_file::{FileMap, will_need};
 use crate::record_batch::{BatchHeader, Batches};
 
+use super::check::{CheckedBatches, Expected};
 use super::{IndexBuilder, Segment};
 
 /// A walk that has not found its batch in this many bytes has no index entry to go by: from there on the file is read
@@ -79,6 +80,47 @@ impl Segment {
         }
     }
 
+    /// A walk over the first `size` bytes of `map` that begins before `offset`, at a sound batch or at the segment's
+    /// start. So it can tell where any damage around `offset` begins.
+    pub(crate) fn checked_from<'a>(
+        &self,
+        map: &'a FileMap,
+        size: u32,
+        offset: i64,
+        expected: Expected<'a>,
+    ) -> CheckedBatches<'a> {
+        let mut start = self.search_start(map, offset.saturating_sub(1), size);
+        loop {
+            let bytes = map.get(0..size as usize);
+            let batches = CheckedBatches::new(bytes, self.base_offset, start, expected);
+            if start == 0 || !batches.is_at_fault() {
+                return batches;
+            }
+            start = match self.offset_index.lookup_position(start - 1) {
+                Ok(Some(entry)) if entry.position < start => entry.position,
+                _ => 0,
+            };
+        }
+    }
+
+    /// A map for a walk from `start` to `end`. Unless it `reads_records`, the few batches behind the last index entry
+    /// are not read ahead: a start visits those of every log, and one page of each is enough.
+    pub(crate) fn map_for_scan(
+        &self,
+        start: u32,
+        end: u32,
+        reads_records: bool,
+    ) -> Result<Arc<FileMap>, StorageError> {
+        let is_short = !reads_records
+            && end - start <= TAIL_BYTES
+            && start >= self.indexed_position(i64::MAX, end);
+        if is_short {
+            self.map(end)
+        } else {
+            self.map_for_walk(start, end)
+        }
+    }
+
     /// The first batch before position `end` whose last offset is at least `offset`: the batch that holds `offset`, or
     /// the one after its gap.
     pub(crate) fn find(&self, offset: i64, end: u32) -> Result<Option<Found>, ReadError> {
@@ -139,6 +181,31 @@ impl Segment {
     pub(crate) fn next_offset(&self) -> Result<i64, ReadError> {
         let last = self.last_before(i64::MAX)?;
         Ok(last.map_or(self.base_offset, |last| last.next_offset()))
+    }
+
+    /// Where this rolled segment ends, if the next one begins at `next_base_offset`. Damage at its end stands for all
+    /// offsets up to there.
+    pub(crate) fn end_offset_before(&self, next_base_offset: i64) -> Result<i64, StorageError> {
+        let size = self.size();
+        if size == 0 {
+            return Ok(self.base_offset);
+        }
+        let expected = Expected {
+            end_offset: next_base_offset,
+            ..Expected::HEADERS
+        };
+        let map = self.map(size)?;
+        let mut batches = self.checked_from(&map, size, i64::MAX, expected);
+        let mut ends_in_damage = false;
+        while let Some(batch) = batches.next() {
+            ends_in_damage = batch.is_err_and(|fault| batches.pass(&fault).hides_records());
+        }
+        self.check_readable()?;
+        Ok(if ends_in_damage {
+            next_base_offset
+        } else {
+            batches.next_offset()
+        })
     }
 
     /// The last batch that begins before `offset`.
@@ -226,9 +293,7 @@ impl Segment {
         self.scan_with(start, end, true, visit)
     }
 
-    /// Like [`Self::scan`]; `reads_records` says whether `visit` reads more than headers. If not, the few batches
-    /// behind the last index entry are not read ahead: a start visits those of every log, and one page of each is
-    /// enough.
+    /// Like [`Self::scan`]; `reads_records` says whether `visit` reads more than headers.
     pub(crate) fn scan_with(
         &self,
         start: u32,
@@ -242,14 +307,7 @@ impl Segment {
                 damage: None,
             });
         }
-        let is_short = !reads_records
-            && end - start <= TAIL_BYTES
-            && start >= self.indexed_position(i64::MAX, end);
-        let map = if is_short {
-            self.map(end)?
-        } else {
-            self.map_for_walk(start, end)?
-        };
+        let map = self.map_for_scan(start, end, reads_records)?;
         let mut batches = Batches::new(map.get(start as usize..end as usize));
         loop {
             let position = start + batches.position() as u32;
@@ -264,7 +322,7 @@ impl Segment {
             };
             // A walk from elsewhere may have begun at a wrong index entry.
             if start == 0 && position < end && batches.position() == position as usize {
-                self.has_damage.store(true, Ordering::Relaxed);
+                self.set_has_damage(true);
             }
             // Bytes that could not be read must not be reported as damage, or recovery would cut them off as a torn
             // tail.
@@ -273,7 +331,7 @@ impl Segment {
         }
     }
 
-    /// Calls `visit` for each batch from position `start` on, and skips from a damaged batch to the next index entry.
+    /// Calls `visit` for each batch from position `start` on, and skips damage that breaks the chain of headers.
     /// Returns whether nothing was skipped.
     pub(crate) fn scan_readable(
         &self,
@@ -306,37 +364,34 @@ impl Segment {
     /// As [`Self::scan_readable_until`], but `visit` also gets the position of each batch.
     fn scan_past_damage(
         &self,
-        mut start: u32,
+        start: u32,
         until: u32,
         mut visit: impl FnMut(u32, &BatchHeader, &[u8]),
     ) -> Result<bool, StorageError> {
-        let mut is_complete = true;
-        loop {
-            let end = self.scan(start, until, |position, header, bytes| {
-                visit(position, header, bytes);
-                Ok(())
-            })?;
-            let Some(damage) = end.damage else {
-                return Ok(is_complete);
-            };
-            is_complete = false;
-            let entries = match self.offset_index.entries() {
-                Ok(entries) => entries,
-                Err(error) if is_transient(&error) => {
-                    return Err(StorageError::io("read", self.offset_index.path(), error));
-                }
-                Err(error) => {
-                    self.note_damage(&error.to_string());
-                    Vec::new()
-                }
-            };
-            let next = entries.iter().find(|entry| entry.position > end.position);
-            start = next.map_or(self.size(), |entry| entry.position);
-            tracing::warn!(
-                segment = %self.path().display(), position = end.position, next_position = start, %damage,
-                "skipping damaged bytes; they stay in the segment"
-            );
+        if start >= until {
+            return Ok(true);
         }
+        let map = self.map_for_scan(start, until, true)?;
+        let bytes = map.get(0..until as usize);
+        let mut batches = CheckedBatches::new(bytes, self.base_offset, start, Expected::HEADERS);
+        let mut is_complete = true;
+        while let Some(batch) = batches.next() {
+            match batch {
+                Ok(batch) => visit(batch.position, &batch.header, batches.bytes_of(&batch)),
+                Err(fault) => {
+                    self.check_readable()?;
+                    let positions = batches.pass(&fault).positions;
+                    tracing::warn!(
+                        segment = %self.path().display(), ?positions, damage = %fault,
+                        "skipping damaged bytes; they stay in the segment"
+                    );
+                    self.set_has_damage(true);
+                    is_complete = false;
+                }
+            }
+        }
+        self.check_readable()?;
+        Ok(is_complete)
     }
 
     /// Whether the batch that a time index entry names has the entry's timestamp.
@@ -364,7 +419,7 @@ impl Segment {
 
     /// Rebuilds both sparse indexes from the batch headers, and returns the builder's state after the last batch. Must
     /// not run during an append. Unless the segment `is_active`, the time index ends with the largest timestamp. The
-    /// first index entry behind damage stays, since it is the only way to the later batches.
+    /// first batch behind damage gets an entry, since a search by headers has no other way to it.
     pub(crate) fn rebuild_indexes(
         &self,
         index_interval_bytes: u32,
@@ -374,13 +429,12 @@ impl Segment {
         let mut offsets = Vec::new();
         let mut times: Vec<TimeEntry> = Vec::new();
         let mut next_position = 0;
+        self.set_has_damage(false);
         self.scan_past_damage(0, self.size(), |position, header, bytes| {
-            let due = builder.on_batch(header, position, index_interval_bytes);
-            let offset = header.last_offset();
-            let entries = builder
-                .max_timestamp()
-                .map(|max| (OffsetEntry { offset, position }, max));
-            if let Some((offset, time)) = due.or(entries.filter(|_| position != next_position)) {
+            if position != next_position {
+                builder.on_damage();
+            }
+            if let Some((offset, time)) = builder.on_batch(header, position, index_interval_bytes) {
                 offsets.push(offset);
                 time.push_if_later(&mut times);
             }

@@ -84,6 +84,7 @@ impl Segment {
         self.is_idle()
             && !self.has_open_files()
             && !self.needs_repair.load(Ordering::Relaxed)
+            && !self.txn_index.is_damaged()
             && self.unsynced_files().next().is_none()
     }
 

@@ -29,8 +29,11 @@ impl Partition {
             Some(Obstacle::DiskHangs(log.log_dir()))
         } else if is_stopped_when_full && log.is_disk_full() {
             Some(Obstacle::NoSpace(log.log_dir()))
+        } else if let Some(damage) = log.damage().into_iter().next() {
+            Some(Obstacle::Damaged(damage))
         } else {
             of_fetcher(is_in_sync)
+                .or_else(|| log.compaction_failure().map(Obstacle::CompactionFails))
         };
         let (is_throttled, throttle) = if view.is_leader() {
             (&self.is_leader_throttled, self.context.leader_throttle())

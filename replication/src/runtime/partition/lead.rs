@@ -17,6 +17,7 @@ use crate::state::isr::IsrProposal;
 use crate::state::leader::{
     FetchRead, FollowerFetchRefusal, LeaderEffects, LeaderState, ProposalOutcome,
 };
+use crate::state::removals::LeaderRemovals;
 use crate::state::replica_progress::FollowerFetch;
 use crate::state::replica_progress::ReplicaProgress;
 use crate::state::throttle_queue::ThrottledReplica;
@@ -87,7 +88,7 @@ impl Partition {
         if follower.is_first_look {
             self.note_follower(replica, found.checked_in, follower.answered_ms);
         }
-        read.removals = removals;
+        read.removals = LeaderRemovals::with_restored(removals, self.log.restored_offset());
         // Sampled after the read, so that it covers each batch that was read.
         let owed = self.log.flush_owed_offset();
         read.flush_offset = (read.records.is_some() && fetch.fetch_offset < owed).then_some(owed);

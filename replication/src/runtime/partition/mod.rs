@@ -23,6 +23,7 @@ mod append;
 mod at_end;
 mod checks;
 mod condition;
+mod damage;
 mod flush;
 mod follow;
 mod follower_reads;
@@ -39,6 +40,7 @@ pub(super) mod view;
 
 pub use append::{AppendOptions, AppendPlace, Appended};
 pub use at_end::ReportedOffsets;
+pub use damage::GiveUpError;
 pub(crate) use follow::{FollowError, FollowerAppend};
 pub use idle::IdleWatch;
 pub use idle_follower::FetchClock;

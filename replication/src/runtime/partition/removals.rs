@@ -1,7 +1,10 @@
 //! Carries out the [rules for removed tombstones and markers](crate::state::removals), as leader and as follower.
 
+use std::sync::atomic::Ordering;
+
 use highwater_host::clock;
 use highwater_storage::StorageError;
+use highwater_storage::log::Copies;
 use highwater_storage::log::{Log, Removals};
 use highwater_storage::record_batch::Batches;
 
@@ -51,6 +54,7 @@ impl Partition {
             clean_below: clean_below.unwrap_or(0),
             limit: log.removal_limit(),
             whole_from: Some(log.whole_from()),
+            restored_offset: None,
         });
         (result, told)
     }
@@ -121,6 +125,9 @@ impl Partition {
             Some(hole) => (hole.start < leader.below).then_some(RemovalStep::CopyAnew),
             None => removal_step(own, leader),
         };
+        // An outdated log with uncommitted records would be set aside, and this replica may be in the ISR.
+        let may_copy_anew = step.is_none() && sent.fetch_offset <= answer.high_watermark;
+        let step = step.or_else(|| may_copy_anew.then(|| self.mending_step(sent, leader))?);
         let told_whole_from = leader.whole_from.unwrap_or(0).max(leader.compacted_below());
         let whole_from =
             Some(told_whole_from).filter(|it| *it > sent.fetch_offset.max(log.whole_from()));
@@ -149,6 +156,18 @@ impl Partition {
         })
     }
 
+    /// What this follower has to do about batches that it has, but that are wrong or damaged.
+    fn mending_step(&self, sent: FetchPosition, leader: LeaderRemovals) -> Option<RemovalStep> {
+        if (self.log.damage().iter()).any(|it| it.copies == Copies::DifferingOnLeader) {
+            return Some(RemovalStep::ReplaceDamaged);
+        }
+        let checked = self.checked_restored_offset.load(Ordering::Relaxed);
+        let restored = leader
+            .restored_offset
+            .filter(|it| *it < sent.fetch_offset && *it != checked);
+        restored.map(RemovalStep::CheckRestored)
+    }
+
     /// Carries out `preparation`. Returns false if the follower has to wait before it fetches again. May wait for the
     /// disk.
     pub(in crate::runtime) fn prepare(
@@ -174,6 +193,22 @@ impl Partition {
             None => {}
             Some(RemovalStep::Note { below, source }) => self.log.set_removals(below, source)?,
             Some(RemovalStep::Wait) => return Ok(false),
+            // In these two cases it leads with its outdated log if it is elected before it has left the ISR.
+            Some(RemovalStep::ReplaceDamaged) => {
+                self.copy_anew(preparation)?;
+                self.log.check_damage_again()?;
+            }
+            Some(RemovalStep::CheckRestored(offset)) => {
+                if self.log.has_stand_in_at(offset)? {
+                    tracing::warn!(
+                        topic_partition = %self.topic_partition, offset,
+                        "the leader has got a lost segment back; copying the log again"
+                    );
+                    self.copy_anew(preparation)?;
+                }
+                self.checked_restored_offset
+                    .store(offset, Ordering::Relaxed);
+            }
             // A replica that can be elected cleanly keeps its records. This one lacks committed ones, so it will leave.
             Some(_) if role.leadership.isr.contains(&self.context.local_broker()) => {
                 return Ok(false);
@@ -186,18 +221,19 @@ impl Partition {
                     "the leader has removed tombstones or transaction markers that this replica has not seen; copying \
                      the log again, and keeping the outdated log until then if the disk has room for both"
                 );
-                // An outdated log has no hole, so that it can be ranked and restored.
-                if let Some(hole) = self.log.first_hole() {
-                    self.log.set_aside_from(hole.start, clock::now_ms())?;
-                }
-                let start_offset = preparation
-                    .leader_start_offset
-                    .max(self.log.log_start_offset());
-                self.log
-                    .begin_new_copy(start_offset, leader.compacted_below())?;
+                self.copy_anew(preparation)?;
             }
         }
         Ok(true)
+    }
+
+    fn copy_anew(&self, preparation: Preparation) -> Result<(), StorageError> {
+        // An outdated log has no hole, so that it can be ranked and restored.
+        if let Some(hole) = self.log.first_hole() {
+            self.log.set_aside_from(hole.start, clock::now_ms())?;
+        }
+        let start_offset = (preparation.leader_start_offset).max(self.log.log_start_offset());
+        (self.log).begin_new_copy(start_offset, preparation.leader.compacted_below())
     }
 
     /// Truncates the log where it diverges from the leader's. If an unclean election takes records away that have

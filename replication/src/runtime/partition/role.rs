@@ -1,7 +1,7 @@
 //! The state of a partition, and the changes of its role.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
 use highwater_host::aside;
@@ -60,6 +60,8 @@ pub struct Partition {
     pub(super) is_observer: AtomicBool,
     /// The log was opened with a hole, and is not known to have a batch behind it.
     pub(super) may_end_in_hole: AtomicBool,
+    /// The last restored offset of a leader at which this log was checked for a stand-in marker.
+    pub(super) checked_restored_offset: AtomicI64,
 }
 
 /// What the role lock guards.
@@ -127,6 +129,7 @@ impl Partition {
             topic_id,
             traffic: context.traffic.of(topic_id),
             high_watermark_watch: Arc::new(OffsetWatch::in_group(context.watch_groups.join())),
+            checked_restored_offset: AtomicI64::new(-1),
             may_end_in_hole: AtomicBool::new(log.first_hole().is_some()),
             context,
             log,
@@ -149,6 +152,7 @@ impl Partition {
             is_observer: AtomicBool::new(false),
         };
         partition.note_settings(settings);
+        partition.context.repairs.watch(topic_id, &partition.log);
         let readers = [
             &partition.high_watermark_watch,
             &partition.log_end_watch,
@@ -261,26 +265,6 @@ impl Partition {
         Ok(change)
     }
 
-    /// Names the other `replicas` if this one has got a lost segment back. Replication compares only
-    /// the ends of logs, so it never repairs those that copied the log without the segment.
-    fn report_restored_segment(&self, replicas: &[BrokerId]) {
-        let Some(offset) = self.log.take_replaced_stand_in() else {
-            return;
-        };
-        let others = replicas
-            .iter()
-            .filter(|id| **id != self.context.local_broker());
-        let brokers = Vec::from_iter(others.map(|id| id.0));
-        if !brokers.is_empty() {
-            tracing::error!(
-                topic_partition = %self.topic_partition, offset, ?brokers,
-                "a lost segment is back, and the replicas on these brokers must be copied again: if they copied this \
-                 log meanwhile, they lack its records and have its transactions as aborted. Make this broker the \
-                 leader. Then stop each of them in turn, move the partition's directory away, and start it"
-            );
-        }
-    }
-
     /// The part of [`become_as`](Self::become_as) under the role lock: runs the state machine,
     /// records the start of a new leader epoch in the log, and publishes the new view.
     pub(super) fn change_role(
@@ -288,7 +272,9 @@ impl Partition {
         role: &mut Role,
         next: Leadership,
     ) -> Result<(FetcherChange, DeferredEffects), PartitionError> {
-        self.report_restored_segment(&next.replicas);
+        if let Err(error) = self.log.doubt_epochs_above(next.leader_epoch) {
+            tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot correct the log's leader epochs on disk");
+        }
         if next.leader.is_some() {
             self.log.on_leader_elected();
         }

@@ -12,11 +12,12 @@ use super::ReplicaManager;
 use super::peers::Peers;
 use crate::runtime::fetcher::{FetcherSummary, ReplicaFetcherManager, StorageErrorHandler};
 use crate::runtime::partition::{Partition, RoleView};
+use crate::runtime::repairs::Repairer;
 use crate::runtime::settings::ReplicaSettings;
 
 impl ReplicaManager {
     /// Starts the background tasks on `runtime`: the fetchers, the sender of ISR proposals, the lag
-    /// check and the watch for failed logs. The fetchers wait for the [broker
+    /// check, the repairs and the watch for failed logs. The fetchers wait for the [broker
     /// epoch](super::ReplicaContext::set_broker_epoch). Only the first call has an effect.
     pub fn start(self: &Arc<Self>, peers: Peers, runtime: &Handle) {
         let _changes = self.changes.lock();
@@ -30,7 +31,7 @@ impl ReplicaManager {
         };
         let fetchers = ReplicaFetcherManager::new(
             Arc::clone(&self.context),
-            peers.endpoints,
+            Arc::clone(&peers.endpoints),
             on_storage_error,
             runtime.clone(),
         );
@@ -48,6 +49,8 @@ impl ReplicaManager {
             task::boxed(async move { context.proposals().run(peers.controller).await }),
             runtime,
         );
+        let repairer = Repairer::run(Arc::clone(&self.context), peers.endpoints);
+        tasks.spawn_on(task::boxed(repairer), runtime);
         tasks.spawn_on(task::boxed(watch_lag(Arc::downgrade(self))), runtime);
         tasks.spawn_on(task::boxed(self.watch_log_failures()), runtime);
         // Replicas that became followers before there were fetchers.

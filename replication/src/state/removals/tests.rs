@@ -6,6 +6,7 @@ const LEADER: LeaderRemovals = LeaderRemovals {
     clean_below: 30,
     limit: 0,
     whole_from: Some(35),
+    restored_offset: Some(3),
 };
 
 fn own(end_offset: i64, source: Option<CopySource>) -> OwnLog {

@@ -1,6 +1,6 @@
 //! What can be wrong with a node's copy of the metadata.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use highwater_error_code::ErrorCode;
@@ -54,6 +54,12 @@ pub enum MetadataError {
         offset: i64,
         source: ApplyError,
     },
+    /// The bytes of a snapshot have changed since it was written.
+    #[error(
+        "{path} is damaged: {reason}. Restore its folder from a backup, or see `highwater recover-metadata --help`",
+        path = path.display()
+    )]
+    DamagedSnapshot { path: PathBuf, reason: String },
     /// A file has a content that it cannot have.
     #[error("{path}: {reason}")]
     Corrupt { path: String, reason: String },
@@ -85,6 +91,7 @@ impl ErrorCode for MetadataError {
             | Self::Record { .. }
             | Self::Replay { .. }
             | Self::Apply { .. }
+            | Self::DamagedSnapshot { .. }
             | Self::Corrupt { .. } => ResponseError::UnknownServerError,
         }
     }

@@ -4,10 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use highwater_host::fs;
 use highwater_replication::cluster::replay::Replay;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_storage::record_batch::BatchHeader;
-use highwater_storage::{LeaderEpoch, Log};
+use highwater_storage::{LeaderEpoch, Log, ReadError, StorageError};
 
 use super::batch::{decode_batch, split_batches};
 use super::permissions::make_private;
@@ -93,7 +94,7 @@ impl MetadataReplica {
 
     /// As [`open`](Self::open), for a node that can fetch the metadata again. If the folder of the log was emptied or
     /// restored, the checkpoint of its start, which lies outside, is ahead of the snapshots and leaves the log empty.
-    /// Such a log continues from what is there.
+    /// Such a log continues from what is there. With a damaged snapshot, it begins anew.
     ///
     /// # Errors
     /// Those of [`open`](Self::open).
@@ -112,7 +113,37 @@ impl MetadataReplica {
                 log.truncate_fully_and_start_at(end_offset)?;
             }
         }
-        Self::open(log, cluster_id)
+        match Self::open_up_to_damage(Arc::clone(&log), cluster_id) {
+            Err(MetadataError::DamagedSnapshot { path, reason }) => {
+                let kept = path.with_added_extension("damaged");
+                tracing::error!(
+                    snapshot = %path.display(), reason, kept_in = %kept.display(),
+                    "a snapshot is damaged; fetching the metadata again"
+                );
+                // In this order, a crash in between leads here again.
+                log.truncate_fully_and_start_at(0)?;
+                (fs::rename(&path, &kept).and_then(|()| fs::sync_dir(log.dir())))
+                    .map_err(|error| StorageError::io("set aside", &path, error))?;
+                Self::open_or_rewind(log, cluster_id)
+            }
+            opened => opened,
+        }
+    }
+
+    /// As [`open`](Self::open), but ends the log before a damaged batch. The quorum log or the other controllers supply
+    /// the rest again, and the quorum does not start if they cannot.
+    ///
+    /// # Errors
+    /// Those of [`open`](Self::open).
+    pub fn open_up_to_damage(log: Arc<Log>, cluster_id: &str) -> Result<Self, MetadataError> {
+        match Self::open(Arc::clone(&log), cluster_id) {
+            Err(MetadataError::Read(ReadError::CorruptMessage(_)))
+                if log.truncate_at_damage()? =>
+            {
+                Self::open(log, cluster_id)
+            }
+            opened => opened,
+        }
     }
 
     /// Notes that this copy is empty although the node has partitions with records: the cluster is not a new one.

@@ -44,7 +44,14 @@ pub struct Content {
 pub fn read(dir: &Path, id: &SnapshotId, cluster_id: &str) -> Result<Content, MetadataError> {
     let path = id.path(dir);
     let bytes = fs::read(&path).map_err(|error| StorageError::io("read", &path, error))?;
-    parse(&bytes.into(), &path, id, cluster_id)
+    parse(&bytes.into(), &path, id, cluster_id).map_err(|error| match error {
+        MetadataError::Corrupt { reason, .. } => MetadataError::DamagedSnapshot { path, reason },
+        MetadataError::Batch { source, .. } => {
+            let reason = source.to_string();
+            MetadataError::DamagedSnapshot { path, reason }
+        }
+        error => error,
+    })
 }
 
 /// Reads the content of a snapshot. `path` is for errors.

@@ -263,7 +263,9 @@ impl LogFile {
                 && crc == checksum(durable, content)
             {
                 return Err(self.corrupt(format!(
-                    "the record at byte {} is damaged, although it was complete when later records were written",
+                    "the record at byte {} is damaged, although it was complete when later records were written. If a \
+                     majority of the controllers runs without this one, move its folder away, and it joins them as a new \
+                     voter. Otherwise see `highwater recover-metadata --help`",
                     self.end
                 )));
             }

@@ -68,6 +68,8 @@ pub enum Cause {
     BadTimestamp,
     TooFewReplicas,
     ReplicaCannotAppend,
+    ReplicaDamaged,
+    CompactionFails,
     ReplicaBehind,
     BrokerAway,
     DiskAlmostFull,
@@ -112,7 +114,11 @@ impl Cause {
     pub fn is_wear(self) -> bool {
         matches!(
             self,
-            Self::ReplicaCannotAppend | Self::ReplicaBehind | Self::BrokerAway
+            Self::ReplicaCannotAppend
+                | Self::ReplicaDamaged
+                | Self::CompactionFails
+                | Self::ReplicaBehind
+                | Self::BrokerAway
         )
     }
 
@@ -129,6 +135,8 @@ impl Cause {
             Self::BadTimestamp => "Records have a bad timestamp",
             Self::TooFewReplicas => "Too few replicas are in sync",
             Self::ReplicaCannotAppend => "A replica cannot append",
+            Self::ReplicaDamaged => "A replica has damaged batches",
+            Self::CompactionFails => "A replica cannot be compacted",
             Self::ReplicaBehind => "A replica stays behind",
             Self::BrokerAway => "A broker stays away",
             Self::DiskAlmostFull => "A disk is almost full",
@@ -191,6 +199,8 @@ pub(crate) enum Part {
     Remedy,
     Throttle,
     ThrottleCommand,
+    GiveUp,
+    GiveUpCommand,
     Election,
     ElectionCommand,
 }

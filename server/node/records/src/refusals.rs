@@ -101,6 +101,7 @@ impl RefusalReason {
             PartitionError::NotEnoughReplicasAfterAppend => Self::NotEnoughReplicasAfterAppend,
             PartitionError::OffsetNotAvailable { .. } => Self::OffsetNotAvailable,
             PartitionError::Offline(_)
+            | PartitionError::BeingRepaired(_)
             | PartitionError::Storage(_)
             | PartitionError::Append(AppendError::Storage(_)) => Self::Storage,
             PartitionError::InconsistentTopicId

@@ -40,6 +40,9 @@ pub struct Query {
     pub places: Vec<Place>,
     /// Also asks for the replicas of these partitions. A full report has those of the partitions that are not healthy.
     pub replicas: Option<Selection>,
+    /// Asks the broker to give up the damaged batches there first, which takes the permission to delete the topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub give_up: Option<Place>,
 }
 
 impl Query {

@@ -88,7 +88,7 @@ impl ErrorCode for PartitionError {
             Self::OffsetOutOfRange { .. } | Self::ConditionNotMet => {
                 ResponseError::OffsetOutOfRange
             }
-            Self::Offline(_) => ResponseError::KafkaStorageError,
+            Self::Offline(_) | Self::BeingRepaired(_) => ResponseError::KafkaStorageError,
             Self::DeletionNotAllowed => ResponseError::PolicyViolation,
             Self::Append(error) => error.error_code(),
             Self::Read(error) => error.error_code(),

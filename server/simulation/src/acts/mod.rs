@@ -2,6 +2,7 @@
 //! metadata back, and so have checks of their own.
 
 pub(crate) mod clone;
+pub(crate) mod damage;
 pub(crate) mod deleted_records;
 pub(crate) mod divergence;
 pub(crate) mod everyday;

@@ -11,7 +11,7 @@ use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
     CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, FetchRequest, ProduceRequest,
@@ -26,10 +26,12 @@ use crate::cluster::Cluster;
 use crate::plan::CLIENT_PORT;
 use crate::story;
 
-const NAME: &str = "witness";
+/// The replica id with which a client may read from any replica.
+const ANY_REPLICA: i32 = -2;
 const TIMEOUT_MS: i32 = 2000;
 
 pub(super) struct Witness<'a> {
+    name: &'static str,
     cluster: &'a Cluster,
     replicas: Vec<i32>,
     topic_id: Uuid,
@@ -40,14 +42,19 @@ pub(super) struct Witness<'a> {
 impl<'a> Witness<'a> {
     /// The first replica leads. All have to be registered.
     pub(super) fn create(cluster: &'a Cluster, replicas: &[i32]) -> Self {
+        Self::named("witness", cluster, replicas)
+    }
+
+    pub(super) fn named(name: &'static str, cluster: &'a Cluster, replicas: &[i32]) -> Self {
         let min_isr = CreatableTopicConfig::default()
             .with_name("min.insync.replicas".into())
             .with_value(Some(replicas.len().min(2).to_string().into()));
         let topic = requests::topic_on(replicas)
-            .with_name(TopicName(NAME.into()))
+            .with_name(TopicName(name.into()))
             .with_configs(with_shipped_cleanup([min_isr]));
         let request = CreateTopicsRequest::default().with_topics(vec![topic]);
         let mut witness = Self {
+            name,
             cluster,
             replicas: replicas.to_vec(),
             topic_id: Uuid::nil(),
@@ -82,7 +89,7 @@ impl<'a> Witness<'a> {
             let partition = response.responses.first()?.partition_responses.first()?;
             (partition.error_code == 0).then_some(partition.base_offset)
         });
-        tracing::info!("{NAME}: {value} is acknowledged at offset {offset}");
+        tracing::info!("{}: {value} is acknowledged at offset {offset}", self.name);
         self.acknowledged.push((offset, batches(&batch)[0].1));
     }
 
@@ -107,13 +114,47 @@ impl<'a> Witness<'a> {
         if let Some((offset, _)) = self.acknowledged.iter().find(|it| !found.contains(it)) {
             story::fail(
                 "acknowledged records stay",
-                format_args!("{NAME}: the record at offset {offset} is gone"),
+                format_args!("{}: the record at offset {offset} is gone", self.name),
             );
         }
     }
 
+    /// The offset behind the last acknowledged record.
+    pub(super) fn end_offset(&self) -> i64 {
+        self.acknowledged.last().map_or(0, |(offset, _)| offset + 1)
+    }
+
+    /// What `broker` serves from `offset` on, also as a follower; `None` if that is nothing.
+    pub(super) fn read_replica(&self, broker: i32, offset: i64) -> Option<Bytes> {
+        let partition = FetchPartition::default()
+            .with_fetch_offset(offset)
+            .with_partition_max_bytes(i32::MAX);
+        let topic = FetchTopic::default()
+            .with_topic_id(self.topic_id)
+            .with_partitions(vec![partition]);
+        let request = FetchRequest::default()
+            .with_replica_state(ReplicaState::default().with_replica_id(ANY_REPLICA.into()))
+            .with_topics(vec![topic]);
+        let response = self.call(broker, &request)?;
+        let records = response
+            .responses
+            .first()?
+            .partitions
+            .first()?
+            .records
+            .clone();
+        records.filter(|records| !batches(records).is_empty())
+    }
+
     pub(super) fn leader(&self) -> Option<i32> {
-        Some(self.cluster.observer.image()?.partition(NAME, 0)?.leader?.0)
+        Some(
+            self.cluster
+                .observer
+                .image()?
+                .partition(self.name, 0)?
+                .leader?
+                .0,
+        )
     }
 
     /// Returns once the deletion of the records below `offset` is acknowledged.
@@ -121,7 +162,7 @@ impl<'a> Witness<'a> {
         let exposure = &self.cluster.exposure;
         exposure.on_deletion_sent(TopicId(self.topic_id), 0, offset);
         let topic = DeleteRecordsTopic::default()
-            .with_name(TopicName(NAME.into()))
+            .with_name(TopicName(self.name.into()))
             .with_partitions(vec![DeleteRecordsPartition::default().with_offset(offset)]);
         let request = DeleteRecordsRequest::default()
             .with_topics(vec![topic])
@@ -150,7 +191,10 @@ impl<'a> Witness<'a> {
         if !records.is_empty() {
             story::fail(
                 "deleted records stay deleted",
-                format_args!("{NAME}: broker {broker} serves records below offset {offset}"),
+                format_args!(
+                    "{}: broker {broker} serves records below offset {offset}",
+                    self.name
+                ),
             );
         }
     }
@@ -174,14 +218,16 @@ impl<'a> Witness<'a> {
         request: &R,
         accept: impl Fn(R::Response) -> Option<T>,
     ) -> T {
-        let (network, timeout_ms) = (&self.cluster.network, 2 * TIMEOUT_MS as u64);
-        let ask = |&id| {
-            with_node(network, id, CLIENT_PORT, timeout_ms, async |broker| {
-                broker.call(request).await
-            })
-        };
+        let ask = |&id| self.call(id, request);
         eventually(what, || {
             self.replicas.iter().filter_map(ask).find_map(&accept)
+        })
+    }
+
+    fn call<R: Request + Clone>(&self, id: i32, request: &R) -> Option<R::Response> {
+        let (network, timeout_ms) = (&self.cluster.network, 2 * TIMEOUT_MS as u64);
+        with_node(network, id, CLIENT_PORT, timeout_ms, async |broker| {
+            broker.call(request).await
         })
     }
 }

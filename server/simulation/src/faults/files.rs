@@ -125,7 +125,7 @@ fn begins_with_one_offset(segments: &[PathBuf]) -> Option<bool> {
     let epochs = std::fs::read_to_string(second.with_file_name("leader-epoch-checkpoint"));
     let epochs = epochs.unwrap_or_default();
     let first = epochs.lines().nth(2).and_then(|line| line.split_once(' '));
-    let start_offset = first.and_then(|(_, offset)| offset.parse::<i64>().ok());
+    let start_offset = first.and_then(|(_, offset)| offset.trim_end().parse::<i64>().ok());
     Some(start_offset.is_none_or(|offset| offset + 1 >= base_offset))
 }
 

@@ -14,6 +14,7 @@ use super::judges::quorum::QuorumHistory;
 use super::judges::{derived, health, stopped};
 use super::partition::{Disk, PartitionHistory};
 use super::sample::{Contents, NodeSample, PartitionId, ReplicaSample};
+use crate::acts::damage;
 use crate::exposure::{Exposure, Loss};
 use crate::plan::Plan;
 use crate::verdict::{Verdict, ensure, violated};
@@ -165,7 +166,7 @@ impl Cluster {
         }
         self.partitions
             .retain(|(topic, _), _| image.topic_by_id(*topic).is_some());
-        for topic in image.topics() {
+        for topic in image.topics().filter(|topic| *topic.name != *damage::TOPIC) {
             for (index, state) in (0..).zip(&topic.partitions) {
                 let new = || PartitionHistory::new(topic, index, state, self.exposure.clone());
                 let partition = self.partitions.entry((topic.id, index)).or_insert_with(new);

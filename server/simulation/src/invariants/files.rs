@@ -176,7 +176,12 @@ pub(super) fn read_closed(dir: &Path, checkpoints: Checkpoints) -> Verdict<Conte
 /// The topic that a partition's directory belongs to.
 pub(super) fn topic_id(dir: &Path) -> Option<TopicId> {
     let text = fs::read_to_string(dir.join("partition.metadata")).ok()?;
-    text.split_once("topic_id:")?.1.trim().parse().ok()
+    text.split_once("topic_id:")?
+        .1
+        .split_whitespace()
+        .next()?
+        .parse()
+        .ok()
 }
 
 /// Whether a file is in the partition's directory, or in that of its move to another log directory.
@@ -226,7 +231,7 @@ pub(super) fn checkpoints(dir: &Path, name: &TopicPartition) -> Checkpoints {
     let entry = |file| {
         let text = fs::read_to_string(dir.with_file_name(file)).ok()?;
         text.lines()
-            .find_map(|line| line.strip_prefix(&prefix)?.parse().ok())
+            .find_map(|line| line.strip_prefix(&prefix)?.trim_end().parse().ok())
     };
     Checkpoints {
         log_start_offset: entry("log-start-offset-checkpoint"),
@@ -246,7 +251,7 @@ fn recovery_point(dir: &Path) -> Option<i64> {
 pub(super) fn leader_epochs(dir: &Path) -> Vec<(LeaderEpoch, i64)> {
     let text = fs::read_to_string(dir.join("leader-epoch-checkpoint")).unwrap_or_default();
     let entry = |line: &str| {
-        let (epoch, offset) = line.split_once(' ')?;
+        let (epoch, offset) = line.trim_end().split_once(' ')?;
         Some((LeaderEpoch(epoch.parse().ok()?), offset.parse().ok()?))
     };
     text.lines().filter_map(entry).collect()

@@ -22,9 +22,10 @@ use super::cluster::Cluster;
 use super::judges::derived;
 use super::sample::{NodeSample, PartitionId};
 use super::sampler::{CLOCK_JUMP_MS, Sampler};
+use crate::acts::damage;
 use crate::exposure::Exposure;
 use crate::story;
-use crate::verdict::Verdict;
+use crate::verdict::{Verdict, violated};
 
 /// Commits and changes of the metadata are sampled at once; all else at least this often.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -229,6 +230,12 @@ impl Probe {
     }
 
     fn look_at(&mut self, partition: &Arc<Partition>, metadata_offset: Option<i64>) -> Verdict {
+        if *partition.topic_partition().topic == *damage::TOPIC {
+            return Ok(());
+        }
+        if let Some(damage) = partition.log().damage().first() {
+            violated!("no false alarm", "{damage:?}");
+        }
         self.exposure.on_replica(self.reporter.id, partition);
         let key = key_of(partition);
         let entry = self.replicas.entry(key);

@@ -127,7 +127,7 @@ fn parse_epochs(checkpoint: &str) -> Vec<(i32, i64)> {
     let lines = checkpoint.lines().skip(2);
     lines
         .filter_map(|line| {
-            let (epoch, start) = line.split_once(' ')?;
+            let (epoch, start) = line.trim_end().split_once(' ')?;
             Some((epoch.parse().ok()?, start.parse().ok()?))
         })
         .collect()
@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn epochs_are_read_from_kafkas_file() {
-        assert_eq!(parse_epochs("0\n2\n0 0\n4 17\n"), [(0, 0), (4, 17)]);
+        assert_eq!(parse_epochs("0\n2\n0 0\n4 17\t \t\n"), [(0, 0), (4, 17)]);
         assert_eq!(parse_epochs(""), []);
     }
 }

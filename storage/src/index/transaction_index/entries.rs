@@ -1,17 +1,22 @@
 //! Reads a transaction index through a map of its file.
 
+use std::cmp::Ordering;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
-use highwater_host::{aside, read_errors};
+use highwater_host::{aside, clock, read_errors};
 
-use super::{AbortedTxn, BLOCK_ENTRIES, ENTRY_BYTES, State, out_of_order};
-use crate::mapped_file::{FileMap, MappedFile, is_resident, prefault};
+use super::{
+    AbortedTxn, BLOCK_ENTRIES, ENTRY_BYTES, State, TransactionIndex, invalid, out_of_order,
+};
+use crate::log::FRESH_MS;
+use crate::mapped_file::{FileMap, is_resident, prefault};
 
 /// The entries that an index had at one moment, numbered from 0. A network thread may read them: it steps
 /// [aside] to open the file, and for those that are not in the page cache.
 pub(crate) struct Entries<'a> {
-    file: &'a MappedFile,
+    index: &'a TransactionIndex,
     state: State,
     map: Option<Arc<FileMap>>,
     /// The block of entries that was last found in the page cache.
@@ -19,9 +24,9 @@ pub(crate) struct Entries<'a> {
 }
 
 impl<'a> Entries<'a> {
-    pub(super) fn new(file: &'a MappedFile, state: State) -> Self {
+    pub(super) fn new(index: &'a TransactionIndex, state: State) -> Self {
         Self {
-            file,
+            index,
             state,
             map: None,
             resident_block: None,
@@ -67,27 +72,60 @@ impl<'a> Entries<'a> {
         Ok(Some(entry))
     }
 
+    /// The map of the file. It is compared with the checksum first, unless that was done recently.
+    fn map(&mut self) -> io::Result<Arc<FileMap>> {
+        if let Some(map) = &self.map {
+            return Ok(Arc::clone(map));
+        }
+        let (file, len) = (&self.index.file, self.state.written * ENTRY_BYTES);
+        let map = || file.map(len as u64, 2 * len as u64);
+        let map = if file.is_open() {
+            map()
+        } else {
+            aside::run(map)
+        }?;
+        let checked_ms = self.index.checked_ms.load(Relaxed);
+        if !(0..FRESH_MS).contains(&(clock::now_ms() - checked_ms)) {
+            self.check(&map)?;
+        }
+        Ok(Arc::clone(self.map.insert(map)))
+    }
+
+    /// Brings the file into memory, and fails if it does not have its checksum.
+    fn check(&self, map: &FileMap) -> io::Result<()> {
+        let bytes = map.get(0..self.state.written * ENTRY_BYTES);
+        let crc = aside::run(|| prefault(bytes).map(|()| crc32c::crc32c(bytes)))?;
+        let is_sound = crc == self.state.crc;
+        let checked_ms = if is_sound { clock::now_ms() } else { 0 };
+        self.index.checked_ms.store(checked_ms, Relaxed);
+        if !is_sound {
+            self.index.is_damaged.store(true, Relaxed);
+            return Err(invalid(
+                "the file has changed since it was checked".to_owned(),
+            ));
+        }
+        Ok(())
+    }
+
+    /// The CRC-32C of the first `count` entries in the file. Fails if there are fewer.
+    pub(super) fn checksum_of_first(&mut self, count: usize) -> io::Result<u32> {
+        match count.cmp(&self.state.written) {
+            Ordering::Less => Ok(crc32c::crc32c(self.map()?.get(0..count * ENTRY_BYTES))),
+            Ordering::Equal => Ok(self.state.crc),
+            Ordering::Greater => Err(invalid("entries are missing".to_owned())),
+        }
+    }
+
     fn read(&mut self, number: usize) -> io::Result<AbortedTxn> {
         const BLOCK_BYTES: usize = BLOCK_ENTRIES * ENTRY_BYTES;
-        let len = self.state.written * ENTRY_BYTES;
-        let map = match &mut self.map {
-            Some(map) => map,
-            unmapped => {
-                let map = || self.file.map(len as u64, 2 * len as u64);
-                unmapped.insert(if self.file.is_open() {
-                    map()
-                } else {
-                    aside::run(map)
-                }?)
-            }
-        };
+        let (len, map) = (self.state.written * ENTRY_BYTES, self.map()?);
         let block = number / BLOCK_ENTRIES;
         let bytes = map.get(block * BLOCK_BYTES..len.min((block + 1) * BLOCK_BYTES));
         if self.resident_block.replace(block) != Some(block) && !is_resident(bytes) {
-            aside::run(|| prefault(bytes))?;
+            self.check(&map)?;
         }
         let entry = AbortedTxn::decode(&bytes.as_chunks().0[number % BLOCK_ENTRIES]);
-        if self.file.is_unreadable() {
+        if self.index.file.is_unreadable() {
             return Err(read_errors::unreadable());
         }
         entry
@@ -131,6 +169,7 @@ impl<'a> Entries<'a> {
         };
         Ok(State {
             written,
+            crc: self.checksum_of_first(written)?,
             ends: ends.map(|ends| Arc::new(ends.into())),
             unwritten: self.state.unwritten[..count - written].to_vec(),
         })

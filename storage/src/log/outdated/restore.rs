@@ -25,7 +25,7 @@ use crate::log::listing::{
 use crate::log::open::OpenLog;
 use crate::log::producer_recovery::recover_producers;
 use crate::log::producers::Replay;
-use crate::log::recovery::{Tail, Trust, rebuild_missing_indexes, recover_segment};
+use crate::log::recovery::{OnDisk, Tail, Trust, rebuild_missing_indexes, recover_segment};
 use crate::log::{Log, Rewrites};
 use crate::segment::list::SegmentList;
 use crate::segment::{Segment, TXN_INDEX_SUFFIX, file_name};
@@ -175,6 +175,7 @@ impl Log {
             segments: &segments,
             start_offset,
             end_offset,
+            written_below: end_offset,
         };
         check.run(&mut epochs)?;
         let mut replay = Replay {
@@ -187,7 +188,6 @@ impl Log {
             high_watermark: end_offset,
             now_ms,
             // The next retention check forgets expired producers.
-            expiration_ms: i64::MAX,
         };
         let mut writer = self.writer.lock();
         load_evicted_files(&mut writer.producers, &mut replay, &segments)?;
@@ -232,7 +232,8 @@ impl Log {
                 damage.keep_remainder(segment)
             }
         };
-        let tail = recover_segment(active, Trust::Headers, &mut cut, interval, true)?;
+        let known = (Trust::Headers, OnDisk::until(old.end_offset));
+        let tail = recover_segment(active, known, &mut cut, interval, true)?;
         active.write_pending()?;
         self.sync(active)?;
         Ok((segments, tail))

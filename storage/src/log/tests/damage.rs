@@ -117,7 +117,7 @@ fn zeros_and_garbage_at_the_end_are_cut_off() {
 }
 
 #[test]
-fn impossible_lengths_in_the_middle_cut_there() {
+fn impossible_lengths_in_the_middle_cost_no_other_batch() {
     for length in [0x7fff_ffff_i32, 0, -5, 48] {
         let fixture = crashed(small_segments());
         let path = files(&fixture.dir(), ".log").remove(1);
@@ -125,9 +125,8 @@ fn impossible_lengths_in_the_middle_cut_there() {
         bytes[8..12].copy_from_slice(&length.to_be_bytes());
         std::fs::write(&path, &bytes).expect("written");
         let log = fixture.open_after_crash(0);
-        let kept = log.log_end_offset();
-        assert!(kept > 0 && kept < 36);
-        assert_eq!(read_all(&log, 0), numbers(kept));
+        let behind = log.damage().remove(0).offsets.end;
+        assert_eq!(read_all(&log, behind), numbers(36)[behind as usize..]);
         append(&log, &batch(0, 1)).expect("appended");
     }
 }
@@ -206,8 +205,7 @@ fn a_recovery_point_behind_the_end_is_told_and_not_believed() {
         let offsets = "log_end_offset=36 recovery_point=37";
         assert!(text.contains(" WARN ") && text.contains(offsets), "{text}");
         let end = log.log_end_offset();
-        assert!(end < 36, "the damage is found");
-        assert_eq!(read_all(&log, 0), numbers(end));
+        assert_eq!((end, log.damage().len()), (36, 1), "the damage is found");
         assert!(log.recovery_point() <= end);
         assert_eq!(
             append(&log, &batch(end, 1)).expect("appended").base_offset,

@@ -149,14 +149,14 @@ fn checkpoints_on_a_full_disk_keep_their_old_content() {
     );
     let path = disk.0.path().join("replication-offset-checkpoint");
     assert_eq!(
-        std::fs::read_to_string(&path).expect("read"),
-        "0\n1\na 0 3\n"
+        std::fs::read_to_string(&path).expect("read").trim_end(),
+        "0\n1\na 0 3"
     );
     std::fs::remove_file(filler).expect("removed");
     logs.write_checkpoints().expect("written");
     assert_eq!(
-        std::fs::read_to_string(&path).expect("read"),
-        "0\n1\na 0 6\n"
+        std::fs::read_to_string(&path).expect("read").trim_end(),
+        "0\n1\na 0 6"
     );
     let closed: Result<(), StorageError> = logs.close(1);
     closed.expect("closed");

@@ -70,8 +70,8 @@ fn a_wrong_checkpoint_is_repaired_also_after_a_clean_stop() {
             let (_, text) = logged(|| fixture.open_with(was_clean, 80));
             assert!(text.contains("was repaired"), "{wrong:?}: {text}");
             assert_eq!(
-                std::fs::read_to_string(&path).expect("read"),
-                RIGHT,
+                std::fs::read_to_string(&path).expect("read").trim_end(),
+                RIGHT.trim_end(),
                 "{wrong:?}"
             );
         }

@@ -204,7 +204,7 @@ fn a_batch_of_an_evicted_producer_does_not_pass_the_one_before_it() {
 }
 
 #[test]
-fn an_evicted_producer_with_old_timestamps_is_known_until_the_next_check_for_expiry() {
+fn an_evicted_producer_with_old_timestamps_expires_by_the_clock_of_the_broker() {
     let root = tempfile::tempdir().expect("a directory");
     let (logs, log) = start(root.path());
     log.expire_producers(NOW_MS, DAY_MS);
@@ -212,7 +212,22 @@ fn an_evicted_producer_with_old_timestamps_is_known_until_the_next_check_for_exp
     evict_only_producer(&log);
     logs.run_flush(0, NOW_MS);
     assert!(append(&log, &backdated(0, 0)).expect("a retry").duplicate);
-    log.expire_producers(NOW_MS, DAY_MS);
+    log.expire_producers(NOW_MS + DAY_MS - 1, DAY_MS);
+    assert!(log.knows_producer(0, NOW_MS));
+    log.expire_producers(NOW_MS + DAY_MS, DAY_MS);
+    assert!(!log.knows_producer(0, NOW_MS));
+}
+
+#[test]
+fn a_restart_keeps_a_producer_with_old_timestamps() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (logs, log) = start(root.path());
+    append(&log, &backdated(0, 0)).expect("appended");
+    logs.close(1).expect("closed");
+    drop((logs, log));
+    let (_logs, log) = start(root.path());
+    assert!(append(&log, &backdated(0, 0)).expect("a retry").duplicate);
+    log.expire_producers(NOW_MS + DAY_MS, DAY_MS);
     assert!(!log.knows_producer(0, NOW_MS));
 }
 

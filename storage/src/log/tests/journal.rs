@@ -176,15 +176,19 @@ fn damage_among_batches_that_their_own_segment_has_synced_leaves_the_log_incompl
         change_segment(root.path(), change);
         start(root.path()).1.is_incomplete()
     };
-    assert!(is_incomplete_after(&|bytes| bytes[2 * size - 1] ^= 1));
+    // A single damaged batch stays in the log, and costs no other.
+    assert!(!is_incomplete_after(&|bytes| bytes[2 * size - 1] ^= 1));
+    assert!(is_incomplete_after(
+        &|bytes| bytes[2 * size - 1..][..20].fill(0xee)
+    ));
     assert!(is_incomplete_after(&|bytes| {
-        bytes[2 * size - 1] ^= 1;
+        bytes[2 * size - 1..][..20].fill(0xee);
         bytes[1024..1536].fill(0);
     }));
     // The first bytes of this batch, which are zeros, lie in a sector of their own.
     let at_sector_end = (1..BATCHES).find(|index| index * size % 512 > 504).unwrap();
     assert!(is_incomplete_after(&|bytes| {
-        bytes[(at_sector_end + 1) * size - 1] ^= 1;
+        bytes[(at_sector_end + 1) * size - 1..][..20].fill(0xee);
     }));
     let tear_next = |bytes: &mut Vec<u8>| bytes.extend(&batch(5, 1)[..size / 2]);
     assert!(!is_incomplete_after(&tear_next));

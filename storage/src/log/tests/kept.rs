@@ -166,11 +166,13 @@ fn a_torn_tail_beyond_the_recovery_point_is_dropped() {
 }
 
 #[test]
-fn damage_in_the_middle_is_kept_with_all_that_follows() {
+fn damage_in_several_batches_is_kept_with_all_that_follows() {
     // The length, the magic twice, a record.
     for (at, byte) in [(8, 0x7f), (16, 1), (16, 3), (65, 0xee)] {
         let stopped = Stopped::by_crash();
-        stopped.change(0, |bytes| bytes[batch_bytes() + at] = byte);
+        for batch in [1, 2] {
+            stopped.change(0, |bytes| bytes[batch * batch_bytes() + at] = byte);
+        }
         assert_eq!(end_of(&stopped.start_and_lose_nothing()), 1);
         let kept = stopped.contents(".damaged");
         stopped.change(0, |bytes| bytes[16] = 3);

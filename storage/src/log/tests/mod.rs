@@ -23,6 +23,7 @@ mod outdated;
 mod read_ahead;
 mod read_errors;
 mod recovery_marks;
+mod repair;
 mod reserved_space;
 mod retention;
 mod retries;
@@ -246,7 +247,7 @@ fn is_alone(test: &str) -> bool {
     false
 }
 
-pub(super) fn files(dir: &Path, suffix: &str) -> Vec<PathBuf> {
+pub(crate) fn files(dir: &Path, suffix: &str) -> Vec<PathBuf> {
     let mut files: Vec<_> = std::fs::read_dir(dir)
         .expect("a directory")
         .map(|entry| entry.expect("an entry").path())
@@ -254,4 +255,12 @@ pub(super) fn files(dir: &Path, suffix: &str) -> Vec<PathBuf> {
         .collect();
     files.sort();
     files
+}
+
+/// Flips the lowest bit of a byte of a file.
+pub(crate) fn flip(path: &Path, at: usize) {
+    use std::os::unix::fs::FileExt;
+    let byte = std::fs::read(path).unwrap()[at] ^ 1;
+    let file = std::fs::File::options().write(true).open(path).unwrap();
+    file.write_all_at(&[byte], at as u64).unwrap();
 }

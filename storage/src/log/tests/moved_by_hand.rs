@@ -179,7 +179,7 @@ fn the_checkpoint_that_one_log_creates_gets_the_other_logs_too() {
     disks.move_log("u-0");
     drop(disks.start(ONLY_NEW));
     let text = std::fs::read_to_string(checkpoint).expect("read");
-    assert!(text.contains("\nu 0 8\n"), "{text}");
+    assert!(text.contains("\nu 0 8\t"), "{text}");
 }
 
 #[test]

@@ -82,7 +82,13 @@ fn change() -> impl Strategy<Value = Change> {
 fn sound_bytes(log: &Log) -> Vec<u8> {
     let (mut all, mut offset, end) = (Vec::new(), log.log_start_offset(), log.log_end_offset());
     while offset < end {
-        let read = log.read(offset, 1 << 20, end, true).expect("recovered");
+        let Ok(read) = log.read(offset, 1 << 20, end, true) else {
+            // Recovery does not know the leader epochs.
+            let damage = log.damage().pop().expect("listed");
+            assert!(damage.reason.contains("leader epoch"), "{damage}");
+            offset = damage.offsets.end;
+            continue;
+        };
         if read.records.is_empty() {
             break;
         }

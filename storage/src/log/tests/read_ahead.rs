@@ -28,7 +28,5 @@ fn after_a_read_ahead_the_next_fetch_does_not_wait_for_the_disk() {
         assert!(log.next_read_ahead(&first).is_none(), "one job at a time");
         job();
     }
-    let read = log.read_if_resident(4, FETCH_BYTES, BATCHES, true);
-    let read = read.expect("read").expect("in the page cache");
-    assert_eq!(read.records.len(), 4 * quarter.len());
+    assert!(segment.is_resident_from(4, FETCH_BYTES).expect("looked at"));
 }

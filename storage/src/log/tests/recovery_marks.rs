@@ -88,7 +88,7 @@ fn a_mark_counts_only_for_the_very_files_in_the_same_boot() {
             change(segment, 10, VALUE);
             event(&machine, segment);
         });
-        assert_eq!(node.log.log_end_offset(), 10, "event {number}");
+        assert_eq!(node.log.damage()[0].offsets, 10..11, "event {number}");
         assert!(files(&node.log.dir(), "-mark").is_empty());
     }
 }
@@ -110,7 +110,7 @@ fn a_log_that_failed_is_checked_from_its_recovery_point() {
     node.log
         .set_failed(StorageError::io("flush", "", rustix::io::Errno::IO));
     let node = node.kill_and_start(|segment| change(segment, 10, VALUE));
-    assert_eq!(node.log.log_end_offset(), 10);
+    assert_eq!(node.log.damage()[0].offsets, 10..11);
 }
 
 #[test]

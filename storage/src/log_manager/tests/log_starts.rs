@@ -75,7 +75,7 @@ fn the_log_start_moves_with_the_folder() {
         let target = moved_from(starting_at(15, true).path(), is_target_in_use);
         assert_eq!(log_start(target.path()), 15);
         let checkpoint = std::fs::read_to_string(target.path().join(CHECKPOINT));
-        assert_eq!(checkpoint.unwrap(), "0\n1\nt 0 15\n");
+        assert_eq!(checkpoint.unwrap().trim_end(), "0\n1\nt 0 15");
     }
 }
 

@@ -1,6 +1,6 @@
 //! What work on many logs costs: shared writes of the checkpoints, idle logs, and threads.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fs::File;
 use std::io;
 use std::thread::ThreadId;

@@ -23,7 +23,7 @@ pub(crate) type EvictedFiles = Arc<[EvictedFile]>;
 pub(crate) struct Expiry {
     /// The latest timestamp that has expired; `None` before the first check.
     pub(super) up_to_ms: Option<i64>,
-    /// Where the log ended. A later batch counts until the next check, whatever its timestamp is.
+    /// Where the log ended that long ago. A later batch counts, whatever its timestamp is.
     pub(super) end_offset: i64,
 }
 

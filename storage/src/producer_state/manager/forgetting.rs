@@ -23,14 +23,21 @@ enum Removal {
 }
 
 impl ProducerStateManager {
-    /// Forgets producers without an open transaction whose last batch is `producer.id.expiration.ms`
-    /// old. Gives how many there were.
-    pub(crate) fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) -> usize {
+    /// Forgets the producers without an open transaction whose last batch is `producer.id.expiration.ms` old, by its
+    /// timestamp and by lying below the offset `old_below`. Gives how many there were.
+    pub(crate) fn remove_expired(
+        &mut self,
+        now_ms: i64,
+        expiration_ms: i64,
+        old_below: i64,
+    ) -> usize {
         self.verifications.remove_expired(now_ms, expiration_ms);
-        let has_expired = |entry: &ProducerStateEntry| is_expired(entry, now_ms, expiration_ms);
         let expiry = Expiry {
             up_to_ms: Some(now_ms.saturating_sub(expiration_ms)),
-            end_offset: self.map_end_offset,
+            end_offset: self.map_end_offset.min(old_below),
+        };
+        let has_expired = |entry: &ProducerStateEntry| {
+            entry.current_txn_first_offset.is_none() && expiry.covers(entry)
         };
         self.evicted.expire(expiry, has_expired);
         self.remove(Removal::Expiry, has_expired)

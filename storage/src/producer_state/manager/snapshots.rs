@@ -1,6 +1,6 @@
 //! Takes the producers of a partition from a snapshot, and makes one of them.
 
-use super::{ProducerStateManager, is_expired};
+use super::ProducerStateManager;
 use crate::producer_state::snapshot::{ProducerSnapshot, SnapshotEntry};
 
 impl ProducerStateManager {
@@ -18,28 +18,17 @@ impl ProducerStateManager {
         self.count();
     }
 
-    /// Replaces everything by a snapshot that was taken at `offset`, less the producers that have
-    /// expired meanwhile. The batches from `offset` on are to be [applied](Self::apply) next.
-    pub fn load(
-        &mut self,
-        snapshot: &ProducerSnapshot,
-        offset: i64,
-        now_ms: i64,
-        expiration_ms: i64,
-    ) {
+    /// Replaces everything by a snapshot that was taken at `offset`. The batches from there on are to be
+    /// [applied](Self::apply) next.
+    pub fn load(&mut self, snapshot: &ProducerSnapshot, offset: i64, now_ms: i64) {
         self.clear(offset);
-        self.restore(&snapshot.entries, now_ms, expiration_ms);
+        self.restore(&snapshot.entries, now_ms);
     }
 
-    /// Adds the producers of some `entries` of a snapshot, unless they have expired.
-    pub(crate) fn restore(&mut self, entries: &[SnapshotEntry], now_ms: i64, expiration_ms: i64) {
+    /// Adds the producers of some `entries` of a snapshot.
+    pub(crate) fn restore(&mut self, entries: &[SnapshotEntry], now_ms: i64) {
         for restored in entries {
             let entry = restored.to_entry();
-            if is_expired(&entry, now_ms, expiration_ms)
-                && !self.evicted.spares(restored.producer_id)
-            {
-                continue;
-            }
             if let Some(first_offset) = entry.current_txn_first_offset {
                 self.ongoing_txns.insert(first_offset, restored.producer_id);
             }

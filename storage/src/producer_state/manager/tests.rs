@@ -99,7 +99,7 @@ fn replaying_a_log_of_apache_kafka_gives_its_snapshot_byte_for_byte() {
         let decoded = ProducerSnapshot::decode(snapshot).unwrap();
         assert_eq!(decoded.encode(), snapshot);
         let mut loaded = manager();
-        loaded.load(&decoded, producers.map_end_offset(), 0, NEVER);
+        loaded.load(&decoded, producers.map_end_offset(), 0);
         assert_eq!(loaded.snapshot().encode(), snapshot);
     }
 }
@@ -306,19 +306,16 @@ fn producers_expire_by_their_last_timestamp_unless_a_transaction_is_open() {
     producers.append(&data(1, 0, 0, 0, 1)); // at 1000 ms
     producers.append(&data(2, 0, 0, 500, 1)); // at 1500 ms
     producers.append(&transactional(3, 0, 0, 501));
-    assert_eq!(producers.remove_expired(1999, 1000), 0);
-    assert_eq!(producers.remove_expired(2000, 1000), 1);
+    assert_eq!(producers.remove_expired(1999, 1000, i64::MAX), 0);
+    assert_eq!(producers.remove_expired(2000, 1000, i64::MAX), 1);
     assert!(producers.last_entry(1).is_none());
-    assert_eq!(producers.remove_expired(NEVER, 1000), 1);
+    assert_eq!(producers.remove_expired(NEVER, 1000, i64::MAX), 1);
     assert!(producers.last_entry(3).is_some());
     assert!(producers.has_late_transaction(5000, 1000));
     producers.append(&data(1, 0, 9, 502, 1));
-    // A snapshot does not bring them back either.
-    let snapshot = producers.snapshot();
-    let mut loaded = manager();
-    loaded.load(&snapshot, 503, 1_000_000, 1000);
-    assert_eq!(loaded.entries().map(|(id, _)| id).collect::<Vec<_>>(), [3]);
-    assert_eq!(loaded.first_undecided_offset(), Some(501));
+    // Its timestamp is old, but its offset is not.
+    assert_eq!(producers.remove_expired(NEVER, 1000, 502), 0);
+    assert_eq!(producers.remove_expired(NEVER, 1000, 503), 1);
 }
 
 #[test]

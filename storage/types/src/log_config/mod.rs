@@ -103,7 +103,7 @@ impl LogConfig {
 
     /// The most that may be taken off `segment.ms` for one segment.
     pub fn max_jitter_ms(&self) -> i64 {
-        self.segment_jitter_ms.min(self.segment_ms)
+        self.segment_jitter_ms.min(self.max_segment_ms())
     }
 }
 

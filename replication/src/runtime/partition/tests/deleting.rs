@@ -85,8 +85,8 @@ async fn a_follower_reports_a_log_start_once_it_survives_a_crash() {
         .log_dir()
         .join("log-start-offset-checkpoint");
     assert_eq!(
-        std::fs::read_to_string(file).expect("read"),
-        "0\n1\nt 0 3\n"
+        std::fs::read_to_string(file).expect("read").trim_end(),
+        "0\n1\nt 0 3"
     );
 }
 

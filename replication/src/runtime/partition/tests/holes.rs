@@ -70,17 +70,16 @@ fn a_tail_is_intact_unless_it_is_empty_or_a_transaction_is_open_from_before_the_
 }
 
 #[test]
-fn a_log_cannot_start_within_a_damaged_segment() {
+fn a_damaged_segment_is_no_hole_since_it_can_be_repaired() {
     let damage = |dir: &std::path::Path| {
         let path = dir.join(format!("{:020}.log", 5));
         let bytes = std::fs::read(&path).expect("read");
         std::fs::write(path, vec![0x7f; bytes.len()]).expect("damaged");
     };
     let fixture = restarted_without(Fixture::leading(1, &[B1]), 0).restarted(damage);
-    assert_eq!(
-        fixture.partition.log().hole_before_intact_tail(),
-        Some(10..10)
-    );
+    let log = fixture.partition.log();
+    assert_eq!(log.hole_before_intact_tail(), Some(0..5));
+    assert_eq!(log.damage_at(5).unwrap().map(|it| it.offsets), Some(5..10));
 }
 
 #[test]

@@ -58,6 +58,12 @@ impl Authorizer {
         })
     }
 
+    /// Whether this client may delete `topic` or its records.
+    pub fn may_delete(&self, ctx: &RequestContext, topic: &str) -> bool {
+        let resource = Resource::Topic(topic).type_and_name();
+        (self.0.as_ref()).is_none_or(|it| it.allows(ctx, Operation::Delete, resource, Logged::Yes))
+    }
+
     /// Whether the present ACLs would lead to a recorded denial again.
     pub fn still_denies(&self, client: &Client, denial: &Denial, about: &About) -> bool {
         let resource = (about.topic.as_deref().map(Resource::Topic))

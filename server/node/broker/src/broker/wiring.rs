@@ -75,7 +75,7 @@ pub(super) fn recover_metadata(
         now_ms(),
     )?;
     let opened = if config.quorum.is_quorum_of_one() {
-        MetadataReplica::open(log, cluster_id)
+        MetadataReplica::open_up_to_damage(log, cluster_id)
     } else {
         MetadataReplica::open_or_rewind(log, cluster_id)
     };

@@ -8,7 +8,7 @@ mod topics;
 
 use std::sync::Arc;
 
-use highwater_diagnosis::replicas::Selection;
+use highwater_diagnosis::replicas::{Replicas, Selection};
 use highwater_diagnosis::stored::MAX_PLACES;
 use highwater_diagnosis::{Address, Client, Event, Query, Report, What};
 use highwater_host::aside;
@@ -41,8 +41,10 @@ impl<'a> Reporter<'a> {
         report.broker = broker.controller.broker_id().0;
         report.outages = outages;
         if query.only_outages_of.is_none() || query.replicas.is_some() {
-            report.replicas = Some(aside::run(|| {
-                replicas::report(broker, query.replicas.as_ref())
+            report.replicas = Some(aside::run(|| Replicas {
+                given_up: (query.give_up.as_ref())
+                    .and_then(|it| replicas::give_up(broker, ctx, it)),
+                ..replicas::report(broker, query.replicas.as_ref())
             }));
         }
         for place in query.places.iter().take(MAX_PLACES) {

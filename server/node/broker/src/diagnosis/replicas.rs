@@ -1,16 +1,20 @@
 //! Gathers the state of partitions from the metadata and from this broker's replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use highwater_controller::replication_defaults;
 use highwater_diagnosis::replicas::{
     Absent, Disk, Hindrance, HindranceKind, OwnReplica, PartitionState, Replicas, Selection,
 };
+use highwater_diagnosis::stored::Place;
 use highwater_diagnosis::text::clip;
+use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_rules::TopicRules;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage};
 use highwater_replication::runtime::condition::{Condition, Obstacle};
 use highwater_storage::BrokerId;
+use highwater_storage::log::{Copies, DamagedBatches};
 
 use crate::node::Broker;
 
@@ -126,7 +130,28 @@ pub(super) fn report(broker: &Broker, selection: Option<&Selection>) -> Replicas
         is_partial: found > room,
         away_ms: away(&image).into_iter().map(away_ms).collect(),
         disks: disks.collect(),
+        given_up: None,
     }
+}
+
+/// Gives up the damaged batches at `place`, if this broker has any there. Waits for the disk.
+pub(super) fn give_up(
+    broker: &Broker,
+    ctx: &RequestContext,
+    place: &Place,
+) -> Option<Result<Range<i64>, String>> {
+    if !broker.authorizer.may_delete(ctx, &place.topic) {
+        return Some(Err(
+            "that takes the permission to delete the topic".to_owned()
+        ));
+    }
+    let partition = (broker.replicas.partition(&place.topic, place.partition)).ok()?;
+    let given_up = partition.give_up(place.offset).transpose()?;
+    Some(
+        given_up
+            .map(|it| it.offsets)
+            .map_err(|error| error.to_string()),
+    )
 }
 
 fn state_of(
@@ -175,6 +200,12 @@ fn own_replica(condition: Condition) -> OwnReplica {
     OwnReplica {
         log_end: condition.log_end_offset,
         high_watermark: condition.high_watermark,
+        without_copy: match &condition.obstacle {
+            Some(Obstacle::Damaged(damage)) if damage.copies == Copies::None => {
+                Some(damage.offsets.clone())
+            }
+            _ => None,
+        },
         hindrance: condition.obstacle.map(hindrance),
         throttle: condition.throttle,
         follower_ends: follower_ends.map(|(id, end)| (id.0, end)).collect(),
@@ -191,6 +222,20 @@ fn hindrance(obstacle: Obstacle) -> Hindrance {
         Obstacle::AppendFails(error) => (HindranceKind::AppendFails, error),
         Obstacle::FetchRefused(error) => (HindranceKind::FetchRefused, error),
         Obstacle::FetchFails(error) => (HindranceKind::FetchFails, error),
+        Obstacle::Damaged(DamagedBatches {
+            offsets,
+            file,
+            copies,
+            ..
+        }) => {
+            let (first, last, file) = (offsets.start, offsets.end - 1, file.display());
+            let detail = match copies {
+                Copies::None | Copies::Unknown => format!("offsets {first} to {last} in {file}"),
+                copies => format!("offsets {first} to {last} in {file}; {copies}"),
+            };
+            (HindranceKind::Damaged, detail)
+        }
+        Obstacle::CompactionFails(error) => (HindranceKind::CompactionFails, error),
     };
     Hindrance {
         kind,

@@ -88,6 +88,8 @@ fn outline(mut finding: Finding) -> Option<Finding> {
             | BadTimestamp
             | TooFewReplicas
             | ReplicaCannotAppend
+            | ReplicaDamaged
+            | CompactionFails
             | ReplicaBehind
             | BrokerAway
             | FencedProducers

@@ -106,6 +106,10 @@ fn remedy(
         Some(FetchFails) if !leaders.is_empty() => format!(
             "Check the network from {these} to {leaders}, and the advertised.listeners of {leaders} for inter.broker.listener.name."
         ),
+        Some(Damaged) => return mend(topic, these, group),
+        Some(CompactionFails) => format!(
+            "Read the errors logged by {these}. Compaction is tried again after a pause, which grows up to an hour."
+        ),
         Some(Throttled) => return lift_throttle(topic, group),
         Some(CatchingUp) => format!("Wait for {these} to catch up."),
         Some(Stalled | FetchFails) | None => {
@@ -119,6 +123,26 @@ fn remedy(
 
 pub(crate) fn start(brokers: &str) -> String {
     format!("Start {brokers}, with the same log directories. Restart a broker that hangs.")
+}
+
+fn mend(topic: &str, these: &str, group: &[Troubled<'_>]) -> Sentences {
+    let mut group = group.iter();
+    let lost = group.find_map(|(it, status)| Some((it.partition, status.more.without_copy?)));
+    let Some((partition, offset)) = lost else {
+        let text = format!(
+            "Check the disks of {these}. The batches are repaired as soon as a replica with a sound copy answers."
+        );
+        return vec![(Part::Remedy, text)];
+    };
+    let offer = format!(
+        "No replica has a sound copy, so consumers stop there. Check the disks of {these}, and restore the file from a \
+         backup. Otherwise this gives those records up:"
+    );
+    let command = format!(
+        "highwater replicas --bootstrap-server HOST:PORT {} --give-up {partition}:{offset}",
+        shell_word(topic)
+    );
+    vec![(Part::GiveUp, offer), (Part::GiveUpCommand, command)]
 }
 
 fn lift_throttle(topic: &str, group: &[Troubled<'_>]) -> Sentences {

@@ -64,6 +64,8 @@ pub(crate) struct More {
     pub(crate) is_throttled: bool,
     /// Its fetches get no answer.
     pub(crate) is_cut_off: bool,
+    /// The first of its damaged offsets, if no replica has a sound copy.
+    pub(crate) without_copy: Option<i64>,
 }
 
 /// A replica's place in its partition, by the metadata.
@@ -100,6 +102,9 @@ pub enum ReplicaReason {
     LogUnavailable,
     AppendFails,
     FetchFails,
+    /// Its log has batches that cannot be read.
+    Damaged,
+    CompactionFails,
     Throttled,
     CatchingUp,
     /// Its lag has not shrunk for 30 s, and its broker knows of no error.
@@ -307,6 +312,7 @@ impl Partition<'_> {
                 is_leaving,
                 is_cut_off: hindrance
                     .is_some_and(|hindrance| hindrance.kind == HindranceKind::FetchFails),
+                without_copy: own.and_then(|own| Some(own.without_copy.as_ref()?.start)),
                 is_throttled: own.is_some_and(|own| own.throttle.is_some()),
             },
         }
@@ -320,6 +326,10 @@ fn hindered(Hindrance { kind, detail }: &Hindrance) -> (ReplicaReason, String) {
         HindranceKind::LogFailed => (ReplicaReason::LogFailed, "its log has failed", ": "),
         HindranceKind::LogUnavailable => (ReplicaReason::LogUnavailable, "it has no log", ": "),
         HindranceKind::AppendFails => (ReplicaReason::AppendFails, "it cannot append", ": "),
+        HindranceKind::Damaged => (ReplicaReason::Damaged, "it has damaged batches", ": "),
+        HindranceKind::CompactionFails => {
+            (ReplicaReason::CompactionFails, "its compaction fails", ": ")
+        }
         HindranceKind::FetchFails | HindranceKind::FetchRefused => {
             (ReplicaReason::FetchFails, "its fetches fail", ": ")
         }

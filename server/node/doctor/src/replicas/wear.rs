@@ -20,6 +20,8 @@ fn cause_of(status: &ReplicaStatus) -> Option<Cause> {
         NoSpace | DiskHangs | LogFailed | LogUnavailable | AppendFails => {
             Some(Cause::ReplicaCannotAppend)
         }
+        Damaged => Some(Cause::ReplicaDamaged),
+        CompactionFails => Some(Cause::CompactionFails),
         _ if status.more.away_ms >= AWAY_MS && !status.more.is_leaving => Some(Cause::BrokerAway),
         _ => status.more.is_stalled.then_some(Cause::ReplicaBehind),
     }
@@ -60,6 +62,8 @@ fn finding(topic: &str, cause: Cause, troubled: &[Troubled<'_>]) -> Finding {
     };
     let what = match cause {
         Cause::ReplicaCannotAppend => "that cannot append".to_owned(),
+        Cause::ReplicaDamaged => "with damaged batches".to_owned(),
+        Cause::CompactionFails => "that cannot be compacted".to_owned(),
         Cause::ReplicaBehind => "that is out of sync and does not catch up".to_owned(),
         _ => {
             let longest_ms = troubled.iter().map(|(_, status)| status.more.away_ms).max();
@@ -81,11 +85,9 @@ fn finding(topic: &str, cause: Cause, troubled: &[Troubled<'_>]) -> Finding {
         sentences.push((Part::Remedy, text.to_owned()));
     }
     let who = "the producers and consumers of these partitions".to_owned();
-    Finding::of_parts(
-        Symptom::WritesFail,
-        cause,
-        About::topic(topic),
-        who,
-        sentences,
-    )
+    let symptom = match cause {
+        Cause::ReplicaDamaged => Symptom::NoRecords,
+        _ => Symptom::WritesFail,
+    };
+    Finding::of_parts(symptom, cause, About::topic(topic), who, sentences)
 }

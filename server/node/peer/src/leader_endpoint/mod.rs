@@ -153,12 +153,15 @@ impl LeaderEndpoint for PeerEndpoint {
     ) -> BoxFuture<'_, Result<FetchResponse, LeaderEndpointError>> {
         Box::pin(async move {
             let client = self.link.client()?;
+            let is_follower = request.replica == self.link.replica;
             let fetched = client
                 .call_within(request::FETCH_VERSIONS, |_| {
                     request::fetch(request, &(self.shortages)())
                 })
                 .await;
-            if self.is_answered.swap(fetched.is_ok(), Ordering::Relaxed) != fetched.is_ok() {
+            if is_follower
+                && self.is_answered.swap(fetched.is_ok(), Ordering::Relaxed) != fetched.is_ok()
+            {
                 (self.on_contact)(self.link.leader, fetched.is_ok());
             }
             let (_, fetched) = fetched.map_err(|error| disconnected(&error))?;

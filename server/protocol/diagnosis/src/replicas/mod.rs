@@ -33,6 +33,10 @@ pub struct Replicas {
     /// The brokers with replicas that are fenced, shutting down or not registered, each with for how long at least.
     pub away_ms: BTreeMap<i32, u64>,
     pub disks: Vec<Disk>,
+    /// What has come of the query's wish to [give up](crate::Query::give_up) damaged batches, if the broker has the
+    /// partition: their offsets, or why not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub given_up: Option<Result<Range<i64>, String>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,6 +75,9 @@ pub struct OwnReplica {
     pub high_watermark: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hindrance: Option<Hindrance>,
+    /// The offsets of a [`HindranceKind::Damaged`], if no replica has a sound copy of them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub without_copy: Option<Range<i64>>,
     /// The bytes a second to which replication is throttled: for a leader, what it sends to followers outside the ISR.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub throttle: Option<i64>,
@@ -108,6 +115,8 @@ pub enum HindranceKind {
     AppendFails,
     /// The leader gives no answer.
     FetchFails,
+    Damaged,
+    CompactionFails,
     /// Also stands for the kinds of later releases.
     #[serde(other)]
     FetchRefused,

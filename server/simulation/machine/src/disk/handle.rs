@@ -207,6 +207,13 @@ impl Disk {
         Some(self.state().model.synced(path)?.head.clone())
     }
 
+    /// The paths of all files.
+    pub fn files(&self) -> Vec<PathBuf> {
+        let mut listing = self.state().model.list(Path::new(""));
+        listing.retain(|_, entry| *entry != Entry::Directory);
+        listing.into_keys().collect()
+    }
+
     /// Takes a copy, also of what is detached.
     pub fn backup(&self) -> Backup {
         Backup(self.state().model.list(Path::new("")))
@@ -252,6 +259,15 @@ impl Disk {
     pub fn erase(&self, path: &Path) {
         tracing::info!("disk: ./{} is removed", path.display());
         self.rewrite(|state| state.model.replace(path, &Listing::default()));
+    }
+
+    /// Lets `change` alter the bytes of a file, without the zeros that are reserved at its end.
+    pub fn damage(&self, path: &Path, change: impl FnOnce(&mut [u8])) {
+        let mut listing = self.state().model.list(path);
+        if let Some(Entry::File(data, _)) = listing.get_mut(path) {
+            change(&mut Arc::make_mut(data).head);
+        }
+        self.rewrite(|state| state.model.replace(path, &listing));
     }
 
     /// Makes `path` as it is in the backup, or removes it if it is not there.

@@ -7,7 +7,6 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use highwater_cluster_client::admin::{Direct, KafkaError};
-use highwater_diagnosis::replicas::Selection;
 use highwater_diagnosis::transport::NoReport;
 use highwater_diagnosis::{Query, Report, transport};
 use highwater_host::clock;
@@ -39,7 +38,9 @@ pub(super) struct Answers {
 pub(super) struct Asker {
     /// By address. Those of all brokers that were ever listed stay, so that a watch outlives its bootstrap broker.
     connections: BTreeMap<String, Arc<Direct>>,
-    topic: Option<String>,
+    /// The connections over which brokers have sent their reports, by id.
+    answered: BTreeMap<i32, Arc<Direct>>,
+    query: Query,
     timeout: Duration,
 }
 
@@ -47,20 +48,25 @@ pub(super) struct Asker {
 type Answer = Result<(DescribeClusterResponse, Report, Option<NoReport>), KafkaError>;
 
 impl Asker {
-    pub(super) fn new(bootstrap: Vec<Direct>, topic: Option<String>, timeout: Duration) -> Self {
+    pub(super) fn new(bootstrap: Vec<Direct>, query: Query, timeout: Duration) -> Self {
         let connections = bootstrap
             .into_iter()
             .map(|direct| (direct.address().to_owned(), Arc::new(direct)));
         Self {
             connections: connections.collect(),
-            topic,
+            answered: BTreeMap::new(),
+            query,
             timeout,
         }
     }
 
+    pub(super) fn connection_to(&self, broker: i32) -> Option<&Direct> {
+        self.answered.get(&broker).map(Arc::as_ref)
+    }
+
     pub(super) async fn all(&mut self) -> Result<Answers> {
-        let (began, topic) = (clock::now(), self.topic.clone());
-        let ask = |direct| with_connection(direct, topic.as_deref());
+        let (began, query) = (clock::now(), self.query.clone());
+        let ask = |direct| with_connection(direct, &query);
         let mut asked = FuturesUnordered::from_iter(self.connections.values().cloned().map(ask));
         let (mut reports, mut unreadable) = (BTreeMap::new(), BTreeMap::new());
         // For the addresses that have answered or failed, why a broker that advertises one has no report.
@@ -109,6 +115,7 @@ impl Asker {
                             };
                             unreadable.insert(report.broker, entry);
                         }
+                        self.answered.insert(report.broker, Arc::clone(&direct));
                         reports.insert(report.broker, report);
                     }
                     "another broker answers there".to_owned()
@@ -141,17 +148,13 @@ impl Asker {
     }
 }
 
-async fn with_connection(direct: Arc<Direct>, topic: Option<&str>) -> (Answer, Arc<Direct>) {
-    (one(&direct, topic).await, direct)
+async fn with_connection(direct: Arc<Direct>, query: &Query) -> (Answer, Arc<Direct>) {
+    (one(&direct, query).await, direct)
 }
 
-async fn one(direct: &Direct, topic: Option<&str>) -> Answer {
-    let query = Query::of_replicas(Selection {
-        topic: topic.map(str::to_owned),
-        partitions: None,
-    });
+async fn one(direct: &Direct, query: &Query) -> Answer {
     let request =
-        |version| transport::request(&query).with_include_fenced_brokers(version >= FENCED_FROM);
+        |version| transport::request(query).with_include_fenced_brokers(version >= FENCED_FROM);
     let response = direct.call_unwatched(0..=FENCED_FROM, request).await?;
     KafkaError::check(response.error_code, response.error_message.as_deref())?;
     let mut flaw = None;
@@ -171,6 +174,7 @@ async fn one(direct: &Direct, topic: Option<&str>) -> Answer {
         }
     });
     if report.replicas.is_none() {
+        let topic = query.replicas.as_ref().and_then(|it| it.topic.as_deref());
         report.replicas = Some(standard::replicas(direct, report.broker, topic).await?);
     }
     Ok((response, report, flaw))

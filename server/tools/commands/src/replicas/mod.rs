@@ -3,14 +3,19 @@
 mod ask;
 mod print;
 mod standard;
+mod verify;
 
 use std::io::{self, IsTerminal, Write};
+use std::ops::Range;
 use std::os::fd::AsFd as _;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::Direct;
+use highwater_diagnosis::Query;
+use highwater_diagnosis::replicas::Selection;
+use highwater_diagnosis::stored::Place;
 use highwater_diagnosis::text::{printable, quoted};
 use highwater_doctor::{PartitionReplicas, replicas};
 use serde::Serialize;
@@ -19,6 +24,7 @@ use tokio::io::Interest;
 use tokio::net::unix::pipe;
 
 use self::ask::{Answers, Asker, NoAnswer};
+use self::verify::verify;
 use crate::error::fail_at_end;
 use crate::printable::Printable;
 use crate::short_forms::{Connection, ShortCommand};
@@ -40,6 +46,15 @@ pub(crate) struct ReplicasArguments {
     /// Look every second, and print the result again when it has changed
     #[arg(short, long)]
     watch: bool,
+
+    /// Have every replica read its log, and say whether all are readable and equal. Brokers repair the damage that
+    /// this finds
+    #[arg(long, conflicts_with = "watch")]
+    verify: bool,
+
+    /// Give up the damaged batches at this offset of the topic, if no replica has a sound copy. Their records are lost
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = parse_place, requires = "topic", conflicts_with_all = ["watch", "verify", "json"])]
+    give_up: Option<(i32, i64)>,
 
     /// How long to wait for brokers that do not answer
     #[arg(long, value_name = "MS", default_value_t = 4000, value_parser = clap::value_parser!(u32).range(1..))]
@@ -64,7 +79,77 @@ struct View {
     unreadable: Vec<NoAnswer>,
 }
 
+fn parse_place(text: &str) -> Result<(i32, i64), &'static str> {
+    let numbers = text.split_once(':');
+    let numbers =
+        numbers.and_then(|(partition, offset)| partition.parse().ok().zip(offset.parse().ok()));
+    numbers.ok_or("expected a partition and an offset, such as 0:4711")
+}
+
 impl ReplicasArguments {
+    fn query(&self) -> Query {
+        let selection = Selection {
+            topic: self.topic.clone(),
+            partitions: None,
+        };
+        let place = self.topic.clone().zip(self.give_up);
+        Query {
+            give_up: place.map(|(topic, (partition, offset))| Place {
+                topic,
+                partition,
+                offset,
+            }),
+            ..Query::of_replicas(selection)
+        }
+    }
+
+    /// Asks all brokers, each of which gives up its own damage.
+    async fn give_up(asker: &mut Asker, out: &mut dyn Write) -> Result<()> {
+        let (mut refusals, mut is_given_up) = (Vec::new(), false);
+        for report in asker.all().await?.reports {
+            let broker = report.broker;
+            match report.replicas.and_then(|replicas| replicas.given_up) {
+                Some(Ok(Range { start, end })) => {
+                    is_given_up = true;
+                    writeln!(
+                        out,
+                        "Broker {broker} has given up the offsets {start} to {}.",
+                        end - 1
+                    )?;
+                }
+                Some(Err(reason)) => refusals.push(format!("Broker {broker}: {reason}.")),
+                None => {}
+            }
+        }
+        match refusals.join(" ") {
+            refusals if is_given_up && refusals.is_empty() => Ok(()),
+            refusals if is_given_up => Ok(writeln!(Printable(out), "{refusals}")?),
+            refusals if refusals.is_empty() => {
+                bail!("No broker has a damaged batch at this offset.")
+            }
+            refusals => bail!("Nothing was given up. {}", printable(&refusals)),
+        }
+    }
+
+    async fn verify(&self, view: &View, asker: &Asker, out: &mut dyn Write) -> Result<()> {
+        let mut verdicts = Vec::new();
+        for partition in &view.partitions {
+            verdicts.push(verify(partition, |broker| asker.connection_to(broker)).await);
+        }
+        if view.is_partial || verdicts.iter().any(|verdict| !verdict.problems.is_empty()) {
+            fail_at_end();
+        }
+        let text = if self.json {
+            format!(
+                "{}\n",
+                json!({"partitions": verdicts, "is_partial": view.is_partial})
+            )
+        } else {
+            print::verdicts(&verdicts, view.is_partial)
+        };
+        Ok(Printable(out).write_all(text.as_bytes())?)
+    }
+
     async fn look(&self, asker: &mut Asker) -> Result<View> {
         let Answers {
             reports,
@@ -79,6 +164,7 @@ impl ReplicasArguments {
                 quoted(topic)
             ),
             Some(_) => {}
+            None if self.verify => {}
             None => partitions.retain(|partition| !partition.is_healthy),
         }
         Ok(View {
@@ -130,7 +216,10 @@ impl ShortCommand for ReplicasArguments {
         let properties = target.properties()?;
         let bootstrap = Direct::to_each(&target.checked_address().await?, &properties, CLIENT_ID)?;
         let timeout = Duration::from_millis(self.timeout_ms.into());
-        let mut asker = Asker::new(bootstrap, self.topic.clone(), timeout);
+        let mut asker = Asker::new(bootstrap, self.query(), timeout);
+        if self.give_up.is_some() {
+            return Self::give_up(&mut asker, out).await;
+        }
         if self.watch {
             return tokio::select! {
                 failed = self.keep_looking(&mut asker, out) => failed,
@@ -138,6 +227,9 @@ impl ShortCommand for ReplicasArguments {
             };
         }
         let view = self.look(&mut asker).await?;
+        if self.verify {
+            return self.verify(&view, &asker, out).await;
+        }
         if !view.not_asked.is_empty() {
             fail_at_end();
         }

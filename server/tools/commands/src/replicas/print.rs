@@ -4,6 +4,7 @@ use highwater_diagnosis::text::{counted, printable};
 use highwater_doctor::PartitionReplicas;
 
 use super::View;
+use super::verify::Verdict;
 use crate::table::Table;
 
 pub(super) fn view(view: &View, has_topic: bool) -> String {
@@ -42,6 +43,52 @@ pub(super) fn view(view: &View, has_topic: bool) -> String {
     }
     let summary = Some(summary.concat()).filter(|text| !text.is_empty());
     Vec::from_iter(view.partitions.iter().map(partition).chain(summary)).join("\n")
+}
+
+/// The problems that `--verify` has found, and a summary.
+pub(super) fn verdicts(verdicts: &[Verdict], is_partial: bool) -> String {
+    let mut lines = Vec::new();
+    for verdict in verdicts {
+        let (topic, partition) = (printable(&verdict.topic), verdict.partition);
+        lines.extend(verdict.repaired_on.iter().map(|broker| {
+            format!("{topic}-{partition}: broker {broker} has repaired damaged batches. Check its disk.\n")
+        }));
+        let problems = verdict.problems.iter();
+        lines.extend(problems.map(|it| {
+            format!(
+                "{topic}-{partition}: {}.\n",
+                printable(it).trim_end_matches('.')
+            )
+        }));
+    }
+    let sound = verdicts.iter().filter(|it| it.problems.is_empty());
+    let (equal, compacted): (Vec<_>, Vec<_>) = sound.partition(|it| it.is_compared);
+    let count = |sound: &[_]| {
+        format!(
+            "{} of {}",
+            sound.len(),
+            counted(verdicts.len(), "partition")
+        )
+    };
+    if !equal.is_empty() || compacted.is_empty() {
+        lines.push(format!(
+            "The replicas are readable and equal in {}.\n",
+            count(&equal)
+        ));
+    }
+    if !compacted.is_empty() {
+        lines.push(format!(
+            "The replicas are readable in {} with compaction, which lets them differ.\n",
+            count(&compacted)
+        ));
+    }
+    if is_partial {
+        lines.push(
+            "The brokers have more partitions than they report, so verify one topic at a time.\n"
+                .to_owned(),
+        );
+    }
+    lines.concat()
 }
 
 fn known(value: Option<impl ToString>) -> String {

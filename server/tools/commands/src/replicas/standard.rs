@@ -13,7 +13,7 @@ use kafka_protocol::messages::BrokerId;
 /// The replica id of a consumer, who gets the high watermark.
 const CONSUMER: i32 = -1;
 /// The replica id to whom each replica answers for itself, with its log end offset.
-const DEBUGGING_CONSUMER: i32 = -2;
+pub(super) const DEBUGGING_CONSUMER: i32 = -2;
 const MIN_ISR: &str = "min.insync.replicas";
 
 type Topics = BTreeMap<String, Vec<PartitionState>>;

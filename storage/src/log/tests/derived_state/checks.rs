@@ -54,7 +54,6 @@ impl Run {
                 end_offset: self.log.log_end_offset(),
                 high_watermark: 0,
                 now_ms: self.now_ms,
-                expiration_ms: i64::MAX,
             };
             let mut producers = new();
             Log::rebuild_producers(&mut producers, &segments, &replay, |_, _| {}).expect("read");

@@ -62,6 +62,8 @@ fn compaction_removes_nothing_while_an_index_contradicts_a_marker() {
         let fixture = stored();
         let mut entry = std::fs::read(txn_index(&fixture)).expect("read");
         std::fs::remove_file(txn_index(&fixture)).expect("removed");
+        // As after Apache Kafka.
+        std::fs::remove_file(fixture.dir().join("txnindex-checksums")).expect("removed");
         if let Some(offset) = first_offset {
             entry[17] = offset;
             std::fs::write(txn_index(&fixture), entry).expect("written");

@@ -201,12 +201,15 @@ fn a_marker_that_is_restored_in_the_place_of_its_stand_in_counts() {
     let backup = std::fs::read(&path).unwrap();
     lose(&fixture, middle);
     let log = fixture.open();
-    assert_eq!(log.take_replaced_stand_in(), None);
+    assert_eq!(log.restored_offset(), None);
+    assert!(log.has_stand_in_at(middle).unwrap());
     log.close().unwrap();
     std::fs::write(&path, backup).unwrap();
     let log = fixture.open();
     assert_eq!(committed(&log), [0, 2]);
-    assert_eq!(log.take_replaced_stand_in(), Some(middle));
+    assert!(!log.has_stand_in_at(middle).unwrap());
+    log.close().unwrap();
+    assert_eq!(fixture.open().restored_offset(), Some(middle));
 }
 
 #[test]
@@ -314,5 +317,42 @@ fn a_damaged_file_of_evicted_producers_leaves_the_evidence_that_a_transaction_go
         let log = fixture.open();
         assert_eq!(committed(&log), [0]);
         log.close().unwrap();
+    }
+}
+
+#[test]
+fn a_marker_that_is_given_up_still_decides_its_transaction() {
+    for (damaged, is_replayed) in (0..4).flat_map(|it| [(it, false), (it, true)]) {
+        let fixture = Fixture::new(LogConfig::default());
+        let log = fixture.open();
+        // This transaction goes on behind the damage.
+        write(&log, (8, 0), 0, 0, TxnCheck::None).unwrap();
+        let mut marker_ends = Vec::new();
+        for (sequence, outcome) in (0..).zip([ABORT, COMMIT, ABORT, COMMIT]) {
+            write(&log, (7, 0), sequence, 0, TxnCheck::None).unwrap();
+            end(&log, (7, 0), outcome, 1).unwrap();
+            marker_ends.push((log.log_end_offset(), log.size_in_bytes() as usize));
+        }
+        end(&log, (8, 0), ABORT, 1).unwrap();
+        log.close().unwrap();
+        let (next_offset, position) = marker_ends[damaged];
+        flip(&files(&fixture.dir(), ".log")[0], position - 2);
+        if is_replayed {
+            remove_all(&fixture, ".snapshot");
+        }
+        let log = fixture.open();
+        assert!(
+            log.give_up(&(next_offset - 1..next_offset), NOW_MS)
+                .unwrap()
+        );
+        assert_eq!(committed(&log), [3, 7], "{damaged} {is_replayed}");
+        log.close().unwrap();
+        remove_all(&fixture, ".snapshot");
+        remove_all(&fixture, "index");
+        assert_eq!(
+            committed(&fixture.open()),
+            [3, 7],
+            "{damaged} {is_replayed}"
+        );
     }
 }

@@ -160,7 +160,7 @@ proptest! {
         let bytes = before.snapshot().encode();
         let mut producers = manager();
         let snapshot = ProducerSnapshot::decode(&bytes).unwrap();
-        producers.load(&snapshot, before.map_end_offset(), 0, NEVER);
+        producers.load(&snapshot, before.map_end_offset(), 0);
         for batch in &log[at..] {
             producers.apply(&batch.header(), &[]);
         }
@@ -202,7 +202,7 @@ proptest! {
         prop_assert_eq!(decoded.is_ok(), i64::from(count) * 46 == entries.len() as i64);
         if let Ok(snapshot) = decoded {
             let mut producers = manager();
-            producers.load(&snapshot, 0, i64::MIN, NEVER);
+            producers.load(&snapshot, 0, i64::MIN);
             for header in [data(1, 0, 0, 0, 1), transactional(-5, 1, 3, 9)] {
                 let _ = kind(producers.check_client(&header));
                 producers.apply(&header, &[]);

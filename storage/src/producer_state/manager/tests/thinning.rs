@@ -87,7 +87,7 @@ fn a_snapshot_of_a_larger_broker_is_loaded_within_the_budget() {
     let (mut large, _) = within(100_000);
     replicate(&mut large, 5000, 0);
     let (mut small, _) = within(1000);
-    small.load(&large.snapshot(), 5001, NOW_MS, DAY_MS);
+    small.load(&large.snapshot(), 5001, NOW_MS);
     assert!(small.len() <= 1350 && knows_latest(&small, 500));
     assert_eq!(small.first_unstable_offset(), Some(0));
 }

@@ -360,7 +360,7 @@ fn read(
     pass: Pass,
 ) -> Result<PartitionRead, ReadFailure> {
     let read = match reader.follower {
-        None if reader.is_debugging => partition.read(request, &reader.rack),
+        None if reader.is_debugging => partition.inspect(request),
         None => partition.read_or_send_to_leader(request, &reader.rack),
         Some((replica, broker_epoch)) => {
             let fetch = FollowerFetch {

@@ -401,22 +401,26 @@ fn reader(request: &FetchRequest, version: i16) -> Reader {
     } else {
         (request.replica_id.0, UNSPECIFIED_BROKER_EPOCH)
     };
+    let is_of_broker = request.unknown_tagged_fields.contains_key(&ROOM_TAG);
     Reader {
         follower: (replica_id >= 0).then_some((BrokerId(replica_id), broker_epoch)),
         answered_ms: None,
-        reports_blocked: request.unknown_tagged_fields.contains_key(&ROOM_TAG),
-        isolation: isolation(replica_id, request.isolation_level),
+        reports_blocked: is_of_broker,
+        isolation: isolation(replica_id, is_of_broker, request.isolation_level),
         leader_only: version < RACK_ID_FROM,
         is_debugging: replica_id == DEBUGGING_CONSUMER,
         rack: request.rack_id.clone(),
     }
 }
 
-/// How far a fetcher may read, by its `replica_id` and the request's `isolation_level`.
-fn isolation(replica_id: i32, level: i8) -> ReadIsolation {
+/// How far a fetcher may read, by its `replica_id` and the request's `isolation_level`. Reading to the log end takes the
+/// permission of a broker.
+fn isolation(replica_id: i32, is_of_broker: bool, level: i8) -> ReadIsolation {
     match replica_id {
         0.. => ReadIsolation::LogEnd,
-        // Any negative id is a consumer, the debugging one (-2) too: only replicas see uncommitted records.
+        // A broker that repairs its log.
+        DEBUGGING_CONSUMER if is_of_broker => ReadIsolation::LogEnd,
+        // Any other negative id is a consumer: only replicas see uncommitted records.
         _ if level == READ_COMMITTED => ReadIsolation::LastStable,
         _ => ReadIsolation::HighWatermark,
     }
@@ -503,10 +507,10 @@ mod tests {
 
     #[test]
     fn only_replicas_see_what_is_not_committed() {
-        assert_eq!(isolation(0, READ_COMMITTED), ReadIsolation::LogEnd);
+        assert_eq!(isolation(0, false, READ_COMMITTED), ReadIsolation::LogEnd);
         for consumer in [-1, -2, i32::MIN] {
-            assert_eq!(isolation(consumer, 0), ReadIsolation::HighWatermark);
-            let committed = isolation(consumer, READ_COMMITTED);
+            assert_eq!(isolation(consumer, false, 0), ReadIsolation::HighWatermark);
+            let committed = isolation(consumer, false, READ_COMMITTED);
             assert_eq!(committed, ReadIsolation::LastStable);
         }
     }

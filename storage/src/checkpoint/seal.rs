@@ -1,0 +1,47 @@
+//! A checksum in Kafka's text files, which have no field for one.
+//!
+//! It is white space at the end of the last line, which Apache Kafka and earlier releases skip: a tab, and then a space
+//! or a tab for each bit of the CRC-32C of all that precedes. It is replaced together with the text, so it is never
+//! stale. A file without it counts as unchecked.
+
+use std::path::Path;
+
+use crate::errors::StorageError;
+
+const BITS: usize = 32;
+
+fn marks_of(text: &[u8]) -> [u8; BITS] {
+    let crc = crc32c::crc32c(text);
+    std::array::from_fn(|bit| if crc >> bit & 1 == 0 { b' ' } else { b'\t' })
+}
+
+/// Ends the last of `lines` with the checksum and a line break.
+pub(super) fn seal(lines: &str) -> Vec<u8> {
+    // Unlike a space, a tab cannot turn into a digit by one bit.
+    let mut text = format!("{}\t", lines.trim_end()).into_bytes();
+    text.extend(marks_of(&text));
+    text.push(b'\n');
+    text
+}
+
+/// [Seals](seal) the `text` of a checkpoint with entries. Kafka takes no white space behind the count of an empty one,
+/// where any change shows anyway.
+pub(super) fn seal_entries(text: String) -> Vec<u8> {
+    if text.contains(' ') {
+        seal(&text)
+    } else {
+        text.into_bytes()
+    }
+}
+
+/// Returns whether `text`, which was read from `path`, has a checksum. Fails if that does not match.
+pub(super) fn check_seal(path: &Path, text: &str) -> Result<bool, StorageError> {
+    let line = text.as_bytes().strip_suffix(b"\n");
+    match line.and_then(<[u8]>::split_last_chunk::<BITS>) {
+        Some((sealed, marks)) if *marks == marks_of(sealed) => Ok(true),
+        Some((_, marks)) if marks.iter().all(|mark| b" \t".contains(mark)) => {
+            Err(StorageError::corrupt(path, "the checksum does not match"))
+        }
+        _ => Ok(false),
+    }
+}

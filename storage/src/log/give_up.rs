@@ -1,0 +1,134 @@
+//! Gives up [damaged batches](super::checked_read) of which no replica has a sound copy.
+//!
+//! Batches without records take their place, so that consumers and followers get past these offsets. Transaction markers
+//! among them are written again. Otherwise a producer's next marker would decide two transactions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::Log;
+use super::aborts::find_aborted;
+use super::damage::keep_bytes;
+use super::producers::Replay;
+use crate::errors::StorageError;
+use crate::producer_state::ProducerStateManager;
+use crate::record_batch::{BatchHeader, EndTransactionMarker, RecordBatchBuilder};
+
+impl Log {
+    /// Removes the damaged `offsets` from the log, so that readers go on behind them. The bytes are kept in a `.damaged`
+    /// file. Returns false if the damage is no longer the same. Waits for the disk.
+    ///
+    /// # Errors
+    /// When the log is closed, or cannot be read or written.
+    pub fn give_up(&self, offsets: &Range<i64>, now_ms: i64) -> Result<bool, StorageError> {
+        let truncations = self.rewriting.lock().truncations;
+        let Some((segment, flaw)) = self.same_flaw(offsets)? else {
+            return Ok(false);
+        };
+        let bytes = segment.slice(flaw.positions.start, flaw.positions.end)?;
+        let first = bytes.first_chunk().map(BatchHeader::read);
+        let mut batches = self.lost_markers(offsets, first)?;
+        // An empty batch ends each gap, by which other replicas know that nothing is missing by accident.
+        for end in Vec::from_iter(batches.keys().copied().chain([offsets.end])) {
+            if end > offsets.start {
+                let empty = || RecordBatchBuilder::new().last_offset_delta(0);
+                batches.entry(end - 1).or_insert_with(empty);
+            }
+        }
+        let mut replacement = Vec::new();
+        for (offset, batch) in batches {
+            let epoch = self.epoch_for_offset(offset).map_or(-1, |it| it.0);
+            let batch = batch.base_offset(offset).leader_epoch(epoch).build();
+            replacement.extend(batch.expect("a header or a marker is within every limit"));
+        }
+        let kept_in = keep_bytes(&segment, flaw.positions)?;
+        let is_given_up = self.replace(offsets, &replacement, truncations, now_ms)?;
+        if is_given_up {
+            tracing::warn!(
+                topic_partition = %self.topic_partition, first_offset = offsets.start, next_offset = offsets.end,
+                kept_in = %kept_in.display(), "gave up damaged records, as an operator has asked"
+            );
+            self.on_repaired(offsets)?;
+            self.check_damage_again()?;
+        }
+        Ok(is_given_up)
+    }
+
+    /// The markers that the damaged `offsets` had, by offset. `first` is their first header, unchecked.
+    ///
+    /// The transaction index has the aborts. Any other transaction that is open before the damage was committed there,
+    /// unless it goes on behind it. It needs no marker if its producer's next one is a commit too.
+    fn lost_markers(
+        &self,
+        offsets: &Range<i64>,
+        first: Option<BatchHeader>,
+    ) -> Result<BTreeMap<i64, RecordBatchBuilder>, StorageError> {
+        // First, so that a transaction that ends meanwhile is known to go on.
+        let live = self.writer.lock().producer_views();
+        let mut undecided = self.uncommitted_across(offsets.start)?;
+        let marker = |producer_id, is_commit| {
+            let producer = live.iter().find(|it| it.producer_id == producer_id);
+            let marker = EndTransactionMarker {
+                is_commit,
+                coordinator_epoch: producer.map_or(0, |it| it.coordinator_epoch.max(0)),
+            };
+            let epoch = producer.map_or(0, |it| it.producer_epoch);
+            RecordBatchBuilder::end_transaction(marker, producer_id, epoch, -1)
+        };
+        let mut markers = BTreeMap::new();
+        let (aborted, _) = find_aborted(&self.segments.load(), offsets.clone(), usize::MAX)?;
+        for txn in aborted {
+            undecided.remove(&(txn.producer_id, txn.first_offset));
+            if offsets.contains(&txn.last_offset) {
+                markers.insert(txn.last_offset, marker(txn.producer_id, false));
+            }
+        }
+        // A start that has replayed the damage did not see this marker, and takes its transaction for open.
+        let ends_here = first
+            .filter(BatchHeader::is_control)
+            .map(|it| it.producer_id);
+        for producer in live.iter().filter(|it| ends_here != Some(it.producer_id)) {
+            let first_offset = producer.current_txn_start_offset.unwrap_or(-1);
+            undecided.remove(&(producer.producer_id, first_offset));
+        }
+        for (producer_id, _) in undecided {
+            let free = offsets.clone().find(|it| !markers.contains_key(it));
+            let reason = "more transactions end in the damaged batches than they have offsets";
+            let offset = free.ok_or_else(|| StorageError::corrupt(self.dir(), reason))?;
+            markers.insert(offset, marker(producer_id, true));
+        }
+        Ok(markers)
+    }
+
+    /// The producer id and first offset of each transaction that, by the readable batches, is open at `offset` and is not
+    /// committed later.
+    fn uncommitted_across(&self, offset: i64) -> Result<BTreeSet<(i64, i64)>, StorageError> {
+        let replay = Replay {
+            dir: &self.dir(),
+            may_have_snapshots: true,
+            latest_snapshot: offset,
+            mark: None,
+            log_start_offset: self.log_start_offset(),
+            end_offset: i64::MAX,
+            high_watermark: i64::MAX,
+            now_ms: 0,
+        };
+        let mut producers = ProducerStateManager::new(self.topic_partition.clone());
+        let mut found = BTreeSet::new();
+        Self::rebuild_producers(
+            &mut producers,
+            &self.segments.load_full(),
+            &replay,
+            |_, txn| {
+                if txn.is_aborted && (txn.first_offset..txn.last_offset).contains(&offset) {
+                    found.insert((txn.producer_id, txn.first_offset));
+                }
+            },
+        )?;
+        for (producer_id, entry) in producers.entries() {
+            let first_offset = entry.current_txn_first_offset.filter(|it| *it < offset);
+            found.extend(first_offset.map(|it| (producer_id, it)));
+        }
+        Ok(found)
+    }
+}

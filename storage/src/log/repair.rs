@@ -1,0 +1,203 @@
+//! Puts another replica's batches in the place of [damaged ones](super::checked_read).
+//!
+//! A copy of the same size is written over the damage, so a crash in between leaves nothing worse than before. Any
+//! other copy takes a new segment, which is [swapped](super::swap) in like a compacted one.
+
+use std::io::IoSlice;
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::damage::keep_bytes;
+use super::lost_markers::remove_snapshots_after;
+use super::{CompactionError, Log};
+use crate::errors::StorageError;
+use crate::record_batch::{BATCH_HEADER_BYTES, Batches, verify_crc};
+use crate::segment::check::Flaw;
+use crate::segment::{CLEANED_SUFFIX, Segment};
+use crate::types::LeaderEpoch;
+
+/// A segment is copied in pieces of this size.
+const COPY_BYTES: usize = 1 << 20;
+
+/// How the log that a copy comes from relates to the damaged one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Likeness {
+    /// Neither is compacted, so a copy must have every offset. It may be the first part only.
+    Uncompacted,
+    /// The copy has all that the other log has at these offsets, and that may stand for what this one had.
+    CompactedAlike,
+    /// Only a copy of the same size can be taken for the same batches.
+    Unknown,
+}
+
+impl Log {
+    /// Puts `batches` of another replica in the place of the damaged `offsets`. Returns false, with nothing changed, if
+    /// they are not sound or do not fit, or the damage is no longer the same. Waits for the disk.
+    ///
+    /// # Errors
+    /// When the log is closed, or cannot be read or written.
+    pub fn repair(
+        &self,
+        offsets: &Range<i64>,
+        batches: &[u8],
+        likeness: Likeness,
+        now_ms: i64,
+    ) -> Result<bool, StorageError> {
+        let rewrites = self.rewriting.lock();
+        let (Some((segment, flaw)), Some(covered)) =
+            (self.same_flaw(offsets)?, self.check_copy(offsets, batches))
+        else {
+            return Ok(false);
+        };
+        let unbroken = covered.filter(|_| likeness == Likeness::Uncompacted);
+        let is_first_part = (unbroken.as_ref())
+            .is_some_and(|it| it.start == offsets.start && it.end < offsets.end)
+            && batches.len() + BATCH_HEADER_BYTES <= flaw.positions.len();
+        let needed = offsets.start.max(self.log_start_offset())..offsets.end;
+        let is_whole = likeness == Likeness::CompactedAlike
+            || needed.is_empty()
+            || unbroken.is_some_and(|it| it.start <= needed.start && it.end == needed.end);
+        let is_repaired = if is_first_part || batches.len() == flaw.positions.len() {
+            segment.overwrite(flaw.positions.start, batches)?;
+            self.sync(&segment)?;
+            drop(rewrites);
+            true
+        } else {
+            let truncations = rewrites.truncations;
+            drop(rewrites);
+            is_whole && self.replace(offsets, batches, truncations, now_ms)?
+        };
+        if is_repaired {
+            self.on_repaired(offsets)?;
+            // This lists what is left of the damage.
+            if let Some((last, _)) = Batches::new(batches).map_while(Result::ok).last() {
+                self.flaw_at(last.next_offset())?;
+            }
+        }
+        Ok(is_repaired)
+    }
+
+    /// Truncates the log before the first known [damage](Self::damage), for a log that gets its records from elsewhere
+    /// again. The rest of that segment is kept in a `.damaged` file. Returns false if there is no damage.
+    ///
+    /// # Errors
+    /// When the log is closed, or cannot be read or written.
+    pub fn truncate_at_damage(&self) -> Result<bool, StorageError> {
+        let first = self.damage().into_iter().next();
+        let Some(Some((segment, flaw))) =
+            first.map(|it| self.same_flaw(&it.offsets)).transpose()?
+        else {
+            return Ok(false);
+        };
+        let kept_in = keep_bytes(&segment, flaw.positions.start..segment.size())?;
+        tracing::error!(
+            segment = %segment.path().display(), offset = flaw.offsets.start, kept_in = %kept_in.display(),
+            "truncating a damaged segment; the removed bytes are kept"
+        );
+        // A search for the damaged offset itself would fail.
+        match flaw.offsets.start - 1 {
+            sound if sound >= self.log_start_offset() => self.truncate_to(sound)?,
+            _ => self.truncate_fully_and_start_at(self.log_start_offset())?,
+        }
+        self.check_damage_again()?;
+        Ok(true)
+    }
+
+    /// Resumes compaction, and replays the producers again if their last replay had to skip the `offsets`.
+    pub(super) fn on_repaired(&self, offsets: &Range<i64>) -> Result<(), StorageError> {
+        *self.compaction_failure.lock() = None;
+        self.note_use();
+        let _rewriting = self.rewriting.lock();
+        let mut writer = self.writer.lock();
+        let replayed_from = writer.producers.incomplete_from;
+        let Some(from) = replayed_from.filter(|from| *from < offsets.end) else {
+            return Ok(());
+        };
+        self.check_open()?;
+        remove_snapshots_after(&self.dir(), self.segments.load().as_slice(), from)?;
+        (self.reload_producers(&mut writer, self.log_end_offset()))
+            .inspect_err(|error| self.set_failed(error.clone()))
+    }
+
+    pub(super) fn same_flaw(
+        &self,
+        offsets: &Range<i64>,
+    ) -> Result<Option<(Arc<Segment>, Flaw)>, StorageError> {
+        let found = self.flaw_at(offsets.start)?;
+        Ok(found.filter(|(_, flaw)| flaw.offsets == *offsets))
+    }
+
+    /// `None` unless `batches` are sound, lie within `offsets`, and have this log's leader epochs, so that they are of
+    /// its history. Otherwise their offsets, unless they have a gap other than one that was [given up](super::give_up).
+    fn check_copy(&self, offsets: &Range<i64>, batches: &[u8]) -> Option<Option<Range<i64>>> {
+        let (mut first, mut next_offset, mut has_gap) = (None, offsets.start, false);
+        let mut all = Batches::new(batches);
+        for batch in &mut all {
+            let (header, bytes) = batch.ok()?;
+            verify_crc(bytes).ok()?;
+            let epoch = LeaderEpoch(header.partition_leader_epoch);
+            if header.base_offset < next_offset
+                || header.next_offset() > offsets.end
+                || (self.epoch_for_offset(header.last_offset())).is_some_and(|own| own != epoch)
+            {
+                return None;
+            }
+            let from = match header.records_count {
+                0 => next_offset,
+                _ => header.base_offset,
+            };
+            has_gap |= first.is_some() && from > next_offset;
+            (first, next_offset) = (first.or(Some(from)), header.next_offset());
+        }
+        let unbroken = first.filter(|_| !has_gap).map(|first| first..next_offset);
+        all.remaining().is_empty().then_some(unbroken)
+    }
+
+    /// Replaces the segment with the damaged `offsets` by one that has `batches` there, unless the log's count of
+    /// truncations is no longer `truncations`.
+    pub(super) fn replace(
+        &self,
+        offsets: &Range<i64>,
+        batches: &[u8],
+        truncations: u64,
+        now_ms: i64,
+    ) -> Result<bool, StorageError> {
+        let _cleaning = self.cleaning.lock();
+        if offsets.start >= self.active_segment()?.base_offset() {
+            self.roll_now(now_ms)?;
+        }
+        let Some((old, flaw)) = self.same_flaw(offsets)? else {
+            return Ok(false);
+        };
+        let (location, config) = (self.location(), self.config.load_full());
+        let new =
+            Segment::create_unreserved(&location.dir, old.base_offset(), CLEANED_SUFFIX, &config)?;
+        let fill = || -> Result<(), StorageError> {
+            old.load(0, old.size())?;
+            let before = old.slice(0, flaw.positions.start)?;
+            let behind = old.slice(flaw.positions.end, old.size())?;
+            let parts = [&before[..], batches, &behind[..]];
+            for piece in parts.iter().flat_map(|part| part.chunks(COPY_BYTES)) {
+                location.log_dir.claim(self.cleaner(), piece.len())?;
+                new.write_at_end(&mut [IoSlice::new(piece)])?;
+                new.publish_size(new.size() + piece.len() as u32);
+            }
+            old.check_readable()?;
+            new.rebuild_indexes(config.index_interval_bytes, false)?;
+            let failed = |error| StorageError::io("copy", old.txn_index.path(), error);
+            for txn in old.txn_index.entries().map_err(failed)?.starting_at(0) {
+                (txn.and_then(|txn| new.txn_index.append_buffered(txn))).map_err(failed)?;
+            }
+            new.write_pending()?;
+            self.finish_cleaned(&new, &old)
+        };
+        let swap = |()| self.swap(&new, std::slice::from_ref(&old), truncations, None);
+        let swapped = fill().map_err(CompactionError::from).and_then(swap);
+        match swapped.inspect_err(|_| self.remove_cleaned(&new)) {
+            Ok(()) => Ok(true),
+            Err(CompactionError::Outdated | CompactionError::Stopped) => Ok(false),
+            Err(CompactionError::Storage(error)) => Err(error),
+            Err(CompactionError::Damaged(reason)) => Err(StorageError::corrupt(old.path(), reason)),
+        }
+    }
+}

@@ -98,6 +98,8 @@ fn create_topics(cluster: &Cluster, rule: Rule, rng: &mut Rng) -> (Vec<Topic>, u
     };
     let topics = TOPICS.map(create).to_vec();
     cluster.wait_until_whole();
+    // The promises go by the leaders, so a preferred election that is due comes first.
+    std::thread::sleep(Duration::from_secs(5));
     (topics, min_isr)
 }
 

@@ -205,7 +205,14 @@ impl Repairer {
                 Answer::Other(copies) => copies,
             };
             copies = copies.max(match theirs {
-                Copies::Differing(_) if leader == Some(broker) => Copies::DifferingOnLeader,
+                // A new copy takes this log's sound batches away from the leader, which may need some.
+                Copies::Differing(_)
+                    if leader == Some(broker)
+                        && (damage.copies == Copies::DifferingOnLeader
+                            || self.is_readable_on(broker, topic_id, log).await) =>
+                {
+                    Copies::DifferingOnLeader
+                }
                 theirs => theirs,
             });
         }
@@ -217,6 +224,19 @@ impl Repairer {
         }
         log.note_copies(offsets.start, copies);
         Ok(false)
+    }
+
+    /// Whether the replica on `broker` can read all offsets that `log` has committed. That makes it repair what it cannot.
+    async fn is_readable_on(&self, broker: BrokerId, topic_id: TopicId, log: &Log) -> bool {
+        let (mut offset, end) = (log.log_start_offset(), log.high_watermark());
+        while offset < end {
+            let Some(Ok(fetched)) = self.fetch(broker, topic_id, log, offset).await else {
+                return false;
+            };
+            let last = Batches::new(&fetched.records).map_while(Result::ok).last();
+            offset = last.map_or(end, |(header, _)| header.next_offset());
+        }
+        true
     }
 
     /// Also returns the partition's leader.
@@ -274,16 +294,15 @@ impl Repairer {
         let is_sound =
             || Batches::new(&batches).all(|it| it.is_ok_and(|it| verify_crc(it.1).is_ok()));
         match alike {
-            Some(Likeness::CompactedAlike) if offset < offsets.end => Answer::Other(Copies::None),
+            // A first part counts only if it has every offset.
+            Some(Likeness::CompactedAlike) if offset < offsets.end => {
+                Answer::Batches(batches, Likeness::Uncompacted, Copies::None)
+            }
             Some(Likeness::Unknown) if offset >= offsets.end && is_sound() => {
                 Answer::Batches(batches, Likeness::Unknown, Copies::Differing(broker))
             }
             Some(alike) => Answer::Batches(batches, alike, Copies::None),
-            // Only a log that is not compacted is repaired part by part.
-            None if own.is_none() => {
-                Answer::Other(self.probe(broker, topic_id, log, offset..offsets.end).await)
-            }
-            None => Answer::Other(Copies::None),
+            None => Answer::Other(self.probe(broker, topic_id, log, offset..offsets.end).await),
         }
     }
 
@@ -296,15 +315,19 @@ impl Repairer {
         offsets: Range<i64>,
     ) -> Copies {
         let step = (offsets.end - offsets.start) / PROBES + 1;
+        let has_records = |it: BatchHeader| it.base_offset < offsets.end && it.records_count > 0;
         for offset in (offsets.start + 1..offsets.end)
             .rev()
             .step_by(step as usize)
         {
-            if let Some(Ok(fetched)) = self.fetch(broker, topic_id, log, offset).await
-                && BatchHeader::parse(&fetched.records).is_ok_and(|it| it.base_offset < offsets.end)
-                // A replica that has deleted the first offsets has nothing to give up.
-                && fetched.log_start_offset <= offsets.start
-            {
+            let Some(answer) = self.fetch(broker, topic_id, log, offset).await else {
+                return Copies::Silent(broker);
+            };
+            // A replica that has deleted the first offsets has nothing to give up.
+            let fetched = answer
+                .ok()
+                .filter(|it| it.log_start_offset <= offsets.start);
+            if fetched.is_some_and(|it| BatchHeader::parse(&it.records).is_ok_and(has_records)) {
                 return Copies::Later(broker);
             }
         }

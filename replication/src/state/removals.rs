@@ -102,7 +102,7 @@ pub(crate) struct OwnLog {
 /// What a follower has to do before it takes records from its leader. It fetches them again afterwards.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RemovalStep {
-    /// Nothing but wait: the leader is in the middle of a removal.
+    /// Nothing but wait: the leader is in the middle of a removal, or the outdated log cannot be spared yet.
     Wait,
     /// Store that the log is about to lack what the leader lacks.
     Note {

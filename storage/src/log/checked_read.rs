@@ -48,7 +48,7 @@ pub enum Copies {
     )]
     Silent(BrokerId),
     #[error(
-        "broker {0} has a sound copy, but has compacted it differently. This replica copies the log again as its follower"
+        "broker {0} has a sound copy, but has compacted it differently. Make that broker the leader, and this replica copies the log again"
     )]
     Differing(BrokerId),
     /// As `Differing`, on the leader.

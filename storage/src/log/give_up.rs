@@ -11,8 +11,26 @@ use super::aborts::find_aborted;
 use super::damage::keep_bytes;
 use super::producers::Replay;
 use crate::errors::StorageError;
-use crate::producer_state::ProducerStateManager;
-use crate::record_batch::{BatchHeader, EndTransactionMarker, RecordBatchBuilder};
+use crate::producer_state::{ProducerStateManager, read_marker};
+use crate::record_batch::{BatchHeader, EndTransactionMarker, RecordBatchBuilder, verify_crc};
+
+/// The size of a batch with a transaction marker.
+const MARKER_BYTES: usize = 78;
+
+/// The producer id of the marker that the damaged `bytes` are, and whether it is a commit. `None` unless one flipped bit
+/// explains the damage, which the checksum then locates.
+fn damaged_marker(bytes: &[u8]) -> Option<(i64, bool)> {
+    let damaged: [u8; MARKER_BYTES] = bytes.try_into().ok()?;
+    let mut flipped = (0..8 * MARKER_BYTES).map(|bit| {
+        let mut batch = damaged;
+        batch[bit / 8] ^= 1 << (bit % 8);
+        batch
+    });
+    let sound = flipped.find(|it| verify_crc(it).is_ok())?;
+    let header = BatchHeader::read(sound.first_chunk()?);
+    let marker = header.is_control().then(|| read_marker(&sound).ok())???;
+    Some((header.producer_id, marker.is_commit))
+}
 
 impl Log {
     /// Removes the damaged `offsets` from the log, so that readers go on behind them. The bytes are kept in a `.damaged`
@@ -26,8 +44,7 @@ impl Log {
             return Ok(false);
         };
         let bytes = segment.slice(flaw.positions.start, flaw.positions.end)?;
-        let first = bytes.first_chunk().map(BatchHeader::read);
-        let mut batches = self.lost_markers(offsets, first)?;
+        let mut batches = self.lost_markers(offsets, damaged_marker(&bytes))?;
         // An empty batch ends each gap, by which other replicas know that nothing is missing by accident.
         for end in Vec::from_iter(batches.keys().copied().chain([offsets.end])) {
             if end > offsets.start {
@@ -54,14 +71,15 @@ impl Log {
         Ok(is_given_up)
     }
 
-    /// The markers that the damaged `offsets` had, by offset. `first` is their first header, unchecked.
+    /// The markers that the damaged `offsets` had, by offset. `first` is the producer id and the outcome of the first
+    /// batch, if that is still recognisable as a marker.
     ///
     /// The transaction index has the aborts. Any other transaction that is open before the damage was committed there,
     /// unless it goes on behind it. It needs no marker if its producer's next one is a commit too.
     fn lost_markers(
         &self,
         offsets: &Range<i64>,
-        first: Option<BatchHeader>,
+        first: Option<(i64, bool)>,
     ) -> Result<BTreeMap<i64, RecordBatchBuilder>, StorageError> {
         // First, so that a transaction that ends meanwhile is known to go on.
         let live = self.writer.lock().producer_views();
@@ -75,23 +93,27 @@ impl Log {
             let epoch = producer.map_or(0, |it| it.producer_epoch);
             RecordBatchBuilder::end_transaction(marker, producer_id, epoch, -1)
         };
+        undecided.retain(|id| first.is_none_or(|(producer_id, _)| *id != producer_id));
         let mut markers = BTreeMap::new();
         let (aborted, _) = find_aborted(&self.segments.load(), offsets.clone(), usize::MAX)?;
         for txn in aborted {
-            undecided.remove(&(txn.producer_id, txn.first_offset));
+            if txn.first_offset < offsets.start {
+                undecided.remove(&txn.producer_id);
+            }
             if offsets.contains(&txn.last_offset) {
                 markers.insert(txn.last_offset, marker(txn.producer_id, false));
             }
         }
-        // A start that has replayed the damage did not see this marker, and takes its transaction for open.
-        let ends_here = first
-            .filter(BatchHeader::is_control)
-            .map(|it| it.producer_id);
-        for producer in live.iter().filter(|it| ends_here != Some(it.producer_id)) {
-            let first_offset = producer.current_txn_start_offset.unwrap_or(-1);
-            undecided.remove(&(producer.producer_id, first_offset));
+        markers.extend(first.map(|(id, is_commit)| (offsets.start, marker(id, is_commit))));
+        for producer in &live {
+            if producer
+                .current_txn_start_offset
+                .is_some_and(|it| it < offsets.start)
+            {
+                undecided.remove(&producer.producer_id);
+            }
         }
-        for (producer_id, _) in undecided {
+        for producer_id in undecided {
             let free = offsets.clone().find(|it| !markers.contains_key(it));
             let reason = "more transactions end in the damaged batches than they have offsets";
             let offset = free.ok_or_else(|| StorageError::corrupt(self.dir(), reason))?;
@@ -100,9 +122,8 @@ impl Log {
         Ok(markers)
     }
 
-    /// The producer id and first offset of each transaction that, by the readable batches, is open at `offset` and is not
-    /// committed later.
-    fn uncommitted_across(&self, offset: i64) -> Result<BTreeSet<(i64, i64)>, StorageError> {
+    /// The producers whose transaction, by the readable batches, is open at `offset` and is not committed later.
+    fn uncommitted_across(&self, offset: i64) -> Result<BTreeSet<i64>, StorageError> {
         let replay = Replay {
             dir: &self.dir(),
             may_have_snapshots: true,
@@ -121,13 +142,13 @@ impl Log {
             &replay,
             |_, txn| {
                 if txn.is_aborted && (txn.first_offset..txn.last_offset).contains(&offset) {
-                    found.insert((txn.producer_id, txn.first_offset));
+                    found.insert(txn.producer_id);
                 }
             },
         )?;
         for (producer_id, entry) in producers.entries() {
             let first_offset = entry.current_txn_first_offset.filter(|it| *it < offset);
-            found.extend(first_offset.map(|it| (producer_id, it)));
+            found.extend(first_offset.map(|_| producer_id));
         }
         Ok(found)
     }

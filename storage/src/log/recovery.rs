@@ -345,6 +345,16 @@ fn recover_from(
         truncate(segment, &damage)?;
         segment.set_has_damage(has_damage);
     }
+    // The index may be right, and the header with that timestamp damaged.
+    let indexed = found_times.as_ref().and_then(|found| found.entries.last());
+    let is_higher = |it: &TimeEntry| {
+        builder
+            .max_timestamp()
+            .is_some_and(|max| it.timestamp > max.timestamp)
+    };
+    if trust == Trust::Headers && indexed.is_some_and(is_higher) {
+        segment.set_has_damage(true);
+    }
     // A roll adds the largest timestamp as the last entry.
     if let Some(max) = builder.max_timestamp()
         && !is_active

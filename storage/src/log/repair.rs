@@ -115,8 +115,14 @@ impl Log {
         };
         self.check_open()?;
         remove_snapshots_after(&self.dir(), self.segments.load().as_slice(), from)?;
-        (self.reload_producers(&mut writer, self.log_end_offset()))
-            .inspect_err(|error| self.set_failed(error.clone()))
+        let reloaded = self.reload_producers(&mut writer, self.log_end_offset());
+        reloaded.inspect_err(|error| self.set_failed(error.clone()))?;
+        // The start may have rebuilt the transaction index without these batches.
+        if writer.producers.incomplete_from.is_none() {
+            let segments = self.segments.load();
+            self.rebuild_txn_index(&segments.as_slice()[segments.index_for(offsets.start)])?;
+        }
+        Ok(())
     }
 
     pub(super) fn same_flaw(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::errors::{ReadError, StorageError};
 use crate::index::{OffsetEntry, TimeEntry};
 use crate::mapped_file::{FileMap, will_need};
-use crate::record_batch::{BatchHeader, Batches};
+use crate::record_batch::{BatchHeader, Batches, verify_crc};
 
 use super::check::{CheckedBatches, Expected};
 use super::{IndexBuilder, Segment};
@@ -433,6 +433,10 @@ impl Segment {
         self.scan_past_damage(0, self.size(), |position, header, bytes| {
             if position != next_position {
                 builder.on_damage();
+            }
+            // Its timestamp may be wrong.
+            if verify_crc(bytes).is_err() {
+                self.set_has_damage(true);
             }
             if let Some((offset, time)) = builder.on_batch(header, position, index_interval_bytes) {
                 offsets.push(offset);

@@ -27,6 +27,10 @@ impl Partition {
     /// # Errors
     /// Those of [`read`](Self::read).
     pub fn inspect(&self, request: PartitionReadRequest) -> Result<PartitionRead, PartitionError> {
+        // The asker must not conclude that there is no copy.
+        if self.is_only_in_outdated_log(request.fetch_offset) {
+            return Err(self.view.load().not_leader());
+        }
         let (read, removals) = self.with_removals(|| self.read_or_redirect(request, ""));
         Ok(PartitionRead { removals, ..read? })
     }

@@ -147,6 +147,12 @@ impl Partition {
             }
             None => log.has_outdated_files().then_some(OutdatedStep::Delete),
         };
+        let (step, outdated) = match outdated {
+            Some(OutdatedStep::Delete | OutdatedStep::SetAside) if self.needs_outdated_log() => {
+                (Some(RemovalStep::Wait), None)
+            }
+            _ => (step, outdated),
+        };
         (step.is_some() || outdated.is_some() || whole_from.is_some()).then_some(Preparation {
             step,
             outdated,
@@ -154,6 +160,22 @@ impl Partition {
             leader,
             leader_start_offset: answer.log_start_offset,
         })
+    }
+
+    /// Whether this replica can be elected cleanly, and has committed records only in its outdated log.
+    fn needs_outdated_log(&self) -> bool {
+        let (image, local) = (self.context.image(), self.context.local_broker());
+        let topic = image.topic_by_id(self.topic_id());
+        let state = topic.and_then(|it| it.partition(self.topic_partition.partition));
+        let is_eligible = state.is_some_and(|it| it.eligible_leader_replicas.contains(&local));
+        (is_eligible || self.view.load().isr.contains(&local))
+            && self.is_only_in_outdated_log(self.log.log_end_offset())
+    }
+
+    /// Whether the new copy has yet to reach `offset`, which the outdated log has.
+    pub(super) fn is_only_in_outdated_log(&self, offset: i64) -> bool {
+        let missing = |end_offset| self.log.log_end_offset()..end_offset;
+        (self.log.outdated_log()).is_some_and(|old| missing(old.end_offset).contains(&offset))
     }
 
     /// What this follower has to do about batches that it has, but that are wrong or damaged.
@@ -193,7 +215,7 @@ impl Partition {
             None => {}
             Some(RemovalStep::Note { below, source }) => self.log.set_removals(below, source)?,
             Some(RemovalStep::Wait) => return Ok(false),
-            // In these two cases it leads with its outdated log if it is elected before it has left the ISR.
+            // In these two cases it keeps its outdated log, and leads with that, as long as it can be elected.
             Some(RemovalStep::ReplaceDamaged) => {
                 self.copy_anew(preparation)?;
                 self.log.check_damage_again()?;
@@ -233,7 +255,8 @@ impl Partition {
             self.log.set_aside_from(hole.start, clock::now_ms())?;
         }
         let start_offset = (preparation.leader_start_offset).max(self.log.log_start_offset());
-        (self.log).begin_new_copy(start_offset, preparation.leader.compacted_below())
+        let needed_below = (preparation.leader.compacted_below()).max(self.log.log_end_offset());
+        self.log.begin_new_copy(start_offset, needed_below)
     }
 
     /// Truncates the log where it diverges from the leader's. If an unclean election takes records away that have

@@ -11,6 +11,7 @@ use highwater_storage::{BrokerId, LeaderEpoch, LogConfig};
 use crate::runtime::leader_endpoint::FetchedRecords;
 use crate::runtime::testing::*;
 use crate::state::follower::FetchPosition;
+use crate::state::removals::LeaderRemovals;
 
 struct Trio {
     /// By broker id, from 1.
@@ -405,4 +406,38 @@ fn a_missed_marker_alone_makes_a_replica_copy_anew() {
     assert_eq!(trio.replicas[1].partition.log().removals().below, 2);
     trio.catch_up(0);
     assert_eq!(trio.table(0), [(1, 2), (u8::MAX, 6)].into());
+}
+
+#[test]
+fn a_member_of_the_isr_that_copies_anew_keeps_its_old_log_on_a_full_disk() {
+    let mut trio = Trio::new();
+    (0..5).for_each(|key| trio.put(key, true));
+    let stand_in = EndTransactionMarker {
+        is_commit: false,
+        coordinator_epoch: -1,
+    };
+    trio.commit(RecordBatchBuilder::end_transaction(stand_in, 7, 0, NOW_MS));
+    let follower = &trio.replicas[2].partition;
+    let may_go_on = |removals| {
+        let sent = FetchPosition {
+            fetch_offset: follower.log().log_end_offset(),
+            leader_epoch: LeaderEpoch(trio.epoch),
+            last_fetched_epoch: None,
+        };
+        let answer = FetchedRecords {
+            high_watermark: 6,
+            log_start_offset: 0,
+            diverging_epoch: None,
+            records: Default::default(),
+            removals,
+            flush_offset: None,
+        };
+        let preparation = follower.on_leader_removals(sent, &answer, |_, _| true);
+        follower.prepare(sent, preparation.unwrap()).unwrap()
+    };
+    assert!(may_go_on(LeaderRemovals::with_restored(None, Some(5))));
+    assert_eq!(follower.log().log_end_offset(), 0);
+    assert!(!may_go_on(None));
+    trio.elect(2);
+    assert_eq!(trio.table(2).len(), 5);
 }

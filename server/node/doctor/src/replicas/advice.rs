@@ -130,7 +130,7 @@ fn mend(topic: &str, these: &str, group: &[Troubled<'_>]) -> Sentences {
     let lost = group.find_map(|(it, status)| Some((it.partition, status.more.without_copy?)));
     let Some((partition, offset)) = lost else {
         let text = format!(
-            "Check the disks of {these}. The batches are repaired as soon as a replica with a sound copy answers."
+            "Check the disks of {these}. The batches are repaired as soon as a replica supplies a sound copy that fits."
         );
         return vec![(Part::Remedy, text)];
     };

@@ -339,6 +339,7 @@ fn a_marker_that_is_given_up_still_decides_its_transaction() {
         flip(&files(&fixture.dir(), ".log")[0], position - 2);
         if is_replayed {
             remove_all(&fixture, ".snapshot");
+            remove_all(&fixture, "index");
         }
         let log = fixture.open();
         assert!(
@@ -354,5 +355,33 @@ fn a_marker_that_is_given_up_still_decides_its_transaction() {
             [3, 7],
             "{damaged} {is_replayed}"
         );
+    }
+}
+
+#[test]
+fn records_that_are_given_up_do_not_end_their_transaction() {
+    // The control flag of the second batch, or a record of it and of the first.
+    for places in [&[(1, 22, 0x20)][..], &[(0, 65, 1), (2, 65, 1)]] {
+        let fixture = Fixture::new(LogConfig::default());
+        let log = fixture.open();
+        for sequence in 0..4 {
+            write(&log, (7, 0), sequence, 0, TxnCheck::None).unwrap();
+        }
+        let size = log.size_in_bytes() as usize / 4;
+        end(&log, (7, 0), ABORT, 1).unwrap();
+        log.close().unwrap();
+        let path = &files(&fixture.dir(), ".log")[0];
+        let mut bytes = std::fs::read(path).unwrap();
+        for (batch, at, bit) in places {
+            bytes[batch * size + at] ^= bit;
+        }
+        std::fs::write(path, bytes).unwrap();
+        let log = fixture.open();
+        for offset in places.iter().rev().map(|place| place.0 as i64) {
+            assert!(log.give_up(&(offset..offset + 1), NOW_MS).unwrap());
+        }
+        log.close().unwrap();
+        remove_all(&fixture, "index");
+        assert_eq!(committed(&fixture.open()), [0_i64; 0]);
     }
 }

@@ -28,6 +28,7 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/recovery.md", "last=", "the same"),
     ("docs/recovery.md", "highwater recover-metadata --from $last", "the same"),
     ("docs/recovery.md", "rm -r $last", "the same"),
+    ("docs/recovery.md", "highwater replicas --bootstrap-server 127.0.0.1:9092 orders --give-up", "it needs a damaged batch; `damage` of the `cluster` suite runs it on one"),
     ("docs/start.md", "cargo build", "a build of minutes, which `.ci/run` makes with `cargo run`"),
     ("docs/test-cluster.md", "python3 -m ", "a build of the wheel, which `python/check` makes and installs"),
     ("docs/test-cluster.md", "highwater test-cluster ", "the block needs one shell; `python/check` runs it as it stands"),

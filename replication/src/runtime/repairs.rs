@@ -294,11 +294,12 @@ impl Repairer {
         let is_sound =
             || Batches::new(&batches).all(|it| it.is_ok_and(|it| verify_crc(it.1).is_ok()));
         match alike {
-            // A first part counts only if it has every offset.
             Some(Likeness::CompactedAlike) if offset < offsets.end => {
-                Answer::Batches(batches, Likeness::Uncompacted, Copies::None)
+                Answer::Batches(batches, Likeness::CompactedPart, Copies::None)
             }
-            Some(Likeness::Unknown) if offset >= offsets.end && is_sound() => {
+            // A part that happens to have the size of the whole must not pass for it.
+            Some(Likeness::Unknown) if offset < offsets.end => Answer::Other(Copies::None),
+            Some(Likeness::Unknown) if is_sound() => {
                 Answer::Batches(batches, Likeness::Unknown, Copies::Differing(broker))
             }
             Some(alike) => Answer::Batches(batches, alike, Copies::None),

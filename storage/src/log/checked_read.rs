@@ -44,16 +44,16 @@ pub enum Copies {
     #[error("the other replicas are being asked for a copy")]
     Unknown,
     #[error(
-        "broker {0} may have a sound copy, but does not answer. If it is gone for good, reassign the partition without it"
+        "broker {0} may have a sound copy, but does not answer, or is copying the log again. If it is gone for good, reassign the partition without it"
     )]
     Silent(BrokerId),
     #[error(
-        "broker {0} has a sound copy, but has compacted it differently. Make that broker the leader, and this replica copies the log again"
+        "broker {0} has a sound copy, but has compacted it differently. This replica copies the log again once that broker leads and can read all of it"
     )]
     Differing(BrokerId),
     /// As `Differing`, on the leader.
     #[error(
-        "the leader has a sound copy, but has compacted it differently. This replica copies the log again after the next write"
+        "the leader has a sound copy, but has compacted it differently. This replica copies the log again after the next write, if its disk has room for both"
     )]
     DifferingOnLeader,
 }

@@ -336,7 +336,7 @@ impl Log {
             let is_active = self.active_segment()?.base_offset() == segment.base_offset();
             let rebuild = || {
                 if segment.txn_index.is_damaged() {
-                    self.rebuild_txn_index(segment)?;
+                    self.rebuild_txn_indexes(std::slice::from_ref(segment))?;
                 }
                 segment.rebuild_indexes(config.index_interval_bytes, is_active)
             };

@@ -12,13 +12,15 @@ use super::damage::keep_bytes;
 use super::producers::Replay;
 use crate::errors::StorageError;
 use crate::producer_state::{ProducerStateManager, read_marker};
-use crate::record_batch::{BatchHeader, EndTransactionMarker, RecordBatchBuilder, verify_crc};
+use crate::record_batch::{
+    BatchHeader, EndTransactionMarker, NO_SEQUENCE, RecordBatchBuilder, verify_crc,
+};
 
 /// The size of a batch with a transaction marker.
 const MARKER_BYTES: usize = 78;
 
-/// The producer id of the marker that the damaged `bytes` are, and whether it is a commit. `None` unless one flipped bit
-/// explains the damage, which the checksum then locates.
+/// The producer id of the marker that the damaged `bytes` are, and whether it is a commit. If one flipped bit explains the
+/// damage, the checksum locates it. Otherwise the header has to look like a marker's.
 fn damaged_marker(bytes: &[u8]) -> Option<(i64, bool)> {
     let damaged: [u8; MARKER_BYTES] = bytes.try_into().ok()?;
     let mut flipped = (0..8 * MARKER_BYTES).map(|bit| {
@@ -26,10 +28,11 @@ fn damaged_marker(bytes: &[u8]) -> Option<(i64, bool)> {
         batch[bit / 8] ^= 1 << (bit % 8);
         batch
     });
-    let sound = flipped.find(|it| verify_crc(it).is_ok())?;
-    let header = BatchHeader::read(sound.first_chunk()?);
-    let marker = header.is_control().then(|| read_marker(&sound).ok())???;
-    Some((header.producer_id, marker.is_commit))
+    let batch = flipped.find(|it| verify_crc(it).is_ok()).unwrap_or(damaged);
+    let header = BatchHeader::read(batch.first_chunk()?);
+    let is_abort = read_marker(&batch).is_ok_and(|it| it.is_some_and(|it| !it.is_commit));
+    (header.is_control() && header.has_producer_id() && header.base_sequence == NO_SEQUENCE)
+        .then_some((header.producer_id, !is_abort))
 }
 
 impl Log {
@@ -104,7 +107,9 @@ impl Log {
                 markers.insert(txn.last_offset, marker(txn.producer_id, false));
             }
         }
-        markers.extend(first.map(|(id, is_commit)| (offsets.start, marker(id, is_commit))));
+        if let Some((producer_id, is_commit)) = first {
+            (markers.entry(offsets.start)).or_insert_with(|| marker(producer_id, is_commit));
+        }
         for producer in &live {
             if producer
                 .current_txn_start_offset

@@ -98,6 +98,11 @@ impl Log {
         Ok(())
     }
 
+    /// Whether the producers' state may be stored. If it lacks damaged batches, the next start has to notice that too.
+    pub(super) fn may_store_producers(&self, writer: &Writer) -> bool {
+        writer.producers.incomplete_from.is_none() || !self.damage.is_any()
+    }
+
     /// Writes a producer snapshot at `offset`, where the next batch begins, if the last one is of an earlier offset.
     pub(super) fn take_snapshot(
         &self,
@@ -106,7 +111,7 @@ impl Log {
         sync: bool,
     ) -> Result<(), StorageError> {
         writer.producers.update_map_end_offset(offset);
-        if writer.producers.is_snapshot_due() {
+        if writer.producers.is_snapshot_due() && self.may_store_producers(writer) {
             let offset = writer.producers.map_end_offset();
             snapshot_file::write_snapshot(
                 &self.location().dir,
@@ -211,7 +216,9 @@ impl Log {
             let writer = self.writer.lock();
             let (offset, snapshot) = (self.log_end_offset(), writer.producers.snapshot());
             let dir = &self.location().dir;
-            if let Err(error) = snapshot_file::write_snapshot(dir, offset, &snapshot, true) {
+            if self.may_store_producers(&writer)
+                && let Err(error) = snapshot_file::write_snapshot(dir, offset, &snapshot, true)
+            {
                 tracing::warn!(%error, "cannot write a producer snapshot");
             }
         }

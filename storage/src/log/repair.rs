@@ -26,6 +26,8 @@ pub enum Likeness {
     Uncompacted,
     /// The copy has all that the other log has at these offsets, and that may stand for what this one had.
     CompactedAlike,
+    /// The same for the first offsets only, behind which the other log is damaged too.
+    CompactedPart,
     /// Only a copy of the same size can be taken for the same batches.
     Unknown,
 }
@@ -50,14 +52,16 @@ impl Log {
             return Ok(false);
         };
         let unbroken = covered.filter(|_| likeness == Likeness::Uncompacted);
-        let is_first_part = (unbroken.as_ref())
-            .is_some_and(|it| it.start == offsets.start && it.end < offsets.end)
+        let is_part = likeness == Likeness::CompactedPart;
+        let is_first_part = (is_part && !batches.is_empty()
+            || (unbroken.as_ref())
+                .is_some_and(|it| it.start == offsets.start && it.end < offsets.end))
             && batches.len() + BATCH_HEADER_BYTES <= flaw.positions.len();
         let needed = offsets.start.max(self.log_start_offset())..offsets.end;
         let is_whole = likeness == Likeness::CompactedAlike
             || needed.is_empty()
             || unbroken.is_some_and(|it| it.start <= needed.start && it.end == needed.end);
-        let is_repaired = if is_first_part || batches.len() == flaw.positions.len() {
+        let is_repaired = if is_first_part || !is_part && batches.len() == flaw.positions.len() {
             segment.overwrite(flaw.positions.start, batches)?;
             self.sync(&segment)?;
             drop(rewrites);
@@ -117,10 +121,10 @@ impl Log {
         remove_snapshots_after(&self.dir(), self.segments.load().as_slice(), from)?;
         let reloaded = self.reload_producers(&mut writer, self.log_end_offset());
         reloaded.inspect_err(|error| self.set_failed(error.clone()))?;
-        // The start may have rebuilt the transaction index without these batches.
+        // Each abort since then was indexed without these batches.
         if writer.producers.incomplete_from.is_none() {
             let segments = self.segments.load();
-            self.rebuild_txn_index(&segments.as_slice()[segments.index_for(offsets.start)])?;
+            self.rebuild_txn_indexes(&segments.as_slice()[segments.index_for(from)..])?;
         }
         Ok(())
     }

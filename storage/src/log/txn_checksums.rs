@@ -95,40 +95,50 @@ impl Log {
         }
     }
 
-    /// Builds the transaction index of `segment` again from the batches. The caller holds the rewriting lock, and the
-    /// writer lock if the segment is the active one.
-    pub(super) fn rebuild_txn_index(&self, segment: &Arc<Segment>) -> Result<(), StorageError> {
-        let (segments, index, dir) = (self.segments.load(), &segment.txn_index, self.dir());
-        let up_to_segment = &segments.as_slice()[..=segments.index_for(segment.base_offset())];
+    /// Builds the transaction indexes of the adjacent segments `rebuilt` again from the batches. The caller holds the
+    /// rewriting lock, and the writer lock if one of them is the active one.
+    pub(super) fn rebuild_txn_indexes(&self, rebuilt: &[Arc<Segment>]) -> Result<(), StorageError> {
+        let Some((first, last)) = rebuilt.first().zip(rebuilt.last()) else {
+            return Ok(());
+        };
+        let (segments, dir) = (self.segments.load(), self.dir());
+        let up_to_last = &segments.as_slice()[..=segments.index_for(last.base_offset())];
         let replay = Replay {
             dir: &dir,
             may_have_snapshots: true,
-            latest_snapshot: segment.base_offset(),
+            latest_snapshot: first.base_offset(),
             mark: None,
             log_start_offset: self.log_start_offset(),
             end_offset: i64::MAX,
             high_watermark: i64::MAX,
             now_ms: 0,
         };
-        let failed = |error| StorageError::io("rebuild", index.path(), error);
-        let (draft, mut written) = (index.draft().map_err(failed)?, Ok(()));
+        let failed = |error| StorageError::io("rebuild a transaction index in", &dir, error);
+        let drafts = rebuilt.iter().map(|segment| segment.txn_index.draft());
+        let drafts: Vec<_> = drafts.collect::<Result<_, _>>().map_err(failed)?;
+        let mut written = Ok(());
         let is_complete = Self::rebuild_producers(
             &mut ProducerStateManager::new(self.topic_partition.clone()),
-            &SegmentList::new(up_to_segment.to_vec()),
+            &SegmentList::new(up_to_last.to_vec()),
             &replay,
             |holder, txn| {
-                if txn.is_aborted && Arc::ptr_eq(holder, segment) && written.is_ok() {
-                    written = draft.append_buffered(aborted(txn));
+                if txn.is_aborted
+                    && written.is_ok()
+                    && let Ok(at) =
+                        rebuilt.binary_search_by_key(&holder.base_offset(), |it| it.base_offset())
+                {
+                    written = drafts[at].append_buffered(aborted(txn));
                 }
             },
         )?;
         if !is_complete {
             let reason = "the index is damaged, and so are batches that it is built from";
-            return Err(StorageError::corrupt(index.path(), reason));
+            return Err(StorageError::corrupt(first.txn_index.path(), reason));
         }
-        written
-            .and_then(|()| index.replace_by(&draft))
-            .map_err(failed)?;
+        written.map_err(failed)?;
+        for (segment, draft) in rebuilt.iter().zip(&drafts) {
+            segment.txn_index.replace_by(draft).map_err(failed)?;
+        }
         self.sync_dir()
     }
 }

@@ -284,6 +284,9 @@ impl Log {
             return Ok(None);
         }
         let writer = self.writer.lock();
+        if !self.may_store_producers(&writer) {
+            return Ok(None);
+        }
         let (producers, end_offset) = (writer.producers.snapshot(), self.log_end_offset());
         let (segments, last_batch) = (self.segments.load_full(), writer.last_batch);
         drop(writer);
@@ -349,7 +352,7 @@ impl Log {
                 due = Some((
                     rewrites.truncations,
                     self.log_end_offset(),
-                    writer.producers.snapshot(),
+                    (self.may_store_producers(&writer)).then(|| writer.producers.snapshot()),
                 ));
             }
         });
@@ -357,6 +360,9 @@ impl Log {
             return Ok(());
         };
         self.flush_below(offset)?;
+        let Some(snapshot) = snapshot else {
+            return Ok(());
+        };
         {
             let _flushing = self.flushing.lock();
             if self.check_open().is_err() {

@@ -99,12 +99,12 @@ impl Partition {
 
     /// Takes note of what the leader says with its `answer` to the fetch at `sent`. Returns `None` if the answer can
     /// be used, and otherwise the argument for [`prepare`](Self::prepare). `is_short_of_space` is asked about
-    /// the bytes of the answer.
+    /// the bytes that are to be appended.
     pub(in crate::runtime) fn on_leader_removals(
         &self,
         sent: FetchPosition,
         answer: &FetchedRecords,
-        is_short_of_space: impl FnOnce(&Log, u64) -> bool,
+        is_short_of_space: impl Fn(&Log, u64) -> bool,
     ) -> Option<Preparation> {
         let (log, leader) = (&self.log, answer.removals.unwrap_or(LeaderRemovals::NONE));
         if log.removal_limit() != leader.limit {
@@ -127,7 +127,10 @@ impl Partition {
         };
         // An outdated log with uncommitted records would be set aside, and this replica may be in the ISR.
         let may_copy_anew = step.is_none() && sent.fetch_offset <= answer.high_watermark;
-        let step = step.or_else(|| may_copy_anew.then(|| self.mending_step(sent, leader))?);
+        let mending = may_copy_anew.then(|| self.mending_step(sent, leader));
+        // Without room for both logs, the copy would stop halfway.
+        let has_room = |_: &RemovalStep| !is_short_of_space(log, log.size_in_bytes());
+        let step = step.or_else(|| mending?.filter(has_room));
         let told_whole_from = leader.whole_from.unwrap_or(0).max(leader.compacted_below());
         let whole_from =
             Some(told_whole_from).filter(|it| *it > sent.fetch_offset.max(log.whole_from()));

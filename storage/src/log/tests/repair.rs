@@ -353,3 +353,24 @@ fn another_replica_can_take_over_what_was_given_up() {
     );
     assert_eq!(offsets(&other), [0, 1, 4, 5]);
 }
+
+#[test]
+fn a_first_part_from_a_compacted_log_leaves_the_rest_damaged() {
+    let fixture = Fixture::new(LogConfig::default());
+    let log = fixture.open();
+    for first in [0, 2, 4, 6] {
+        append(&log, &batch(first, 2)).unwrap();
+    }
+    let size = batch(0, 2).len();
+    for end in [2 * size, 3 * size] {
+        flip(&files(&fixture.dir(), ".log")[0], end - 2);
+    }
+    assert_eq!(log.damage_at(2).unwrap().unwrap().offsets, 2..6);
+    let part = placed(&batch(3, 1), 3, 0);
+    assert!(
+        log.repair(&(2..6), &part, Likeness::CompactedPart, NOW_MS)
+            .unwrap()
+    );
+    assert_eq!(offsets(&log), [0, 1, 3]);
+    assert_eq!(log.check_damage_again().unwrap()[0].offsets, 4..6);
+}

@@ -418,7 +418,7 @@ fn a_member_of_the_isr_that_copies_anew_keeps_its_old_log_on_a_full_disk() {
     };
     trio.commit(RecordBatchBuilder::end_transaction(stand_in, 7, 0, NOW_MS));
     let follower = &trio.replicas[2].partition;
-    let may_go_on = |removals| {
+    let may_go_on = |removals, is_full| {
         let sent = FetchPosition {
             fetch_offset: follower.log().log_end_offset(),
             leader_epoch: LeaderEpoch(trio.epoch),
@@ -432,12 +432,15 @@ fn a_member_of_the_isr_that_copies_anew_keeps_its_old_log_on_a_full_disk() {
             removals,
             flush_offset: None,
         };
-        let preparation = follower.on_leader_removals(sent, &answer, |_, _| true);
-        follower.prepare(sent, preparation.unwrap()).unwrap()
+        let preparation = follower.on_leader_removals(sent, &answer, |_, _| is_full);
+        preparation.is_none_or(|it| follower.prepare(sent, it).unwrap())
     };
-    assert!(may_go_on(LeaderRemovals::with_restored(None, Some(5))));
+    let restored = LeaderRemovals::with_restored(None, Some(5));
+    assert!(may_go_on(restored, true));
+    assert_eq!(follower.log().log_end_offset(), 6, "no copy begins");
+    assert!(may_go_on(restored, false));
     assert_eq!(follower.log().log_end_offset(), 0);
-    assert!(!may_go_on(None));
+    assert!(!may_go_on(None, true));
     trio.elect(2);
     assert_eq!(trio.table(2).len(), 5);
 }

@@ -2,6 +2,7 @@
 
 use super::reading::{consume, put, roll};
 use super::*;
+use crate::log::Likeness;
 use crate::log::tests::compaction::{compacted, keyed, pass};
 use crate::segment::{LOG_FIRST, file_name};
 
@@ -383,5 +384,37 @@ fn records_that_are_given_up_do_not_end_their_transaction() {
         log.close().unwrap();
         remove_all(&fixture, "index");
         assert_eq!(committed(&fixture.open()), [0_i64; 0]);
+    }
+}
+
+#[test]
+fn a_commit_that_a_start_has_skipped_is_not_undone_by_a_later_abort() {
+    for (restarts, is_given_up) in [(0, false), (2, false), (0, true), (2, true)] {
+        let fixture = Fixture::new(LogConfig::default());
+        let log = fixture.open();
+        write(&log, (7, 0), 0, 0, TxnCheck::None).unwrap();
+        end(&log, (7, 0), COMMIT, 1).unwrap();
+        let marker = log.read(1, 1, 2, true).unwrap().records.to_vec();
+        let position = log.size_in_bytes() as usize;
+        roll(&log);
+        write(&log, (7, 0), 1, 0, TxnCheck::None).unwrap();
+        log.close().unwrap();
+        for at in [position - 2, position - 3] {
+            flip(&files(&fixture.dir(), ".log")[0], at);
+        }
+        remove_all(&fixture, ".snapshot");
+        let mut log = fixture.open();
+        end(&log, (7, 0), ABORT, 1).unwrap();
+        for _ in 0..restarts {
+            log.close().unwrap();
+            log = fixture.open();
+        }
+        let is_mended = if is_given_up {
+            log.give_up(&(1..2), NOW_MS)
+        } else {
+            log.repair(&(1..2), &marker, Likeness::Uncompacted, NOW_MS)
+        };
+        assert!(is_mended.unwrap());
+        assert_eq!(committed(&log), [0], "{restarts} {is_given_up}");
     }
 }

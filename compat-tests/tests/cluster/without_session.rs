@@ -5,18 +5,18 @@ use std::time::Duration;
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
 use compat_tests::process::eventually;
 use compat_tests::raw::{
-    Connection, ShareSession, TxnProducer, code, encode_frame, fetch_partition, fetch_request,
-    group_id, produce_request, s,
+    Connection, TxnProducer, code, encode_frame, fetch_partition, fetch_request, group_id,
+    produce_request, s,
 };
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::{
-    FindCoordinatorRequest, JoinGroupRequest, ProduceRequest, SyncGroupRequest,
+    FindCoordinatorRequest, JoinGroupRequest, MetadataRequest, ProduceRequest,
 };
+use kafka_protocol::protocol::Request;
 
 use crate::librdkafka;
 use crate::support::{
-    LATEST, LONG, among_many, fetch, offset_at, one, produce, produce_all, produce_later,
-    wait_for_end_of_session,
+    LATEST, LONG, among_many, fetch, offset_at, one, produce, produce_all, wait_for_end_of_session,
 };
 
 const TOPIC: &str = "orders";
@@ -35,6 +35,18 @@ fn start(cluster: &Cluster) -> Connection {
     let mut connection = cluster.connect(1).unwrap();
     produce_all(&mut connection, TOPIC, "first");
     connection
+}
+
+/// The response of broker 1 while it serves, and the connection that it came over.
+fn call_between_closings<R: Request>(
+    cluster: &Cluster,
+    version: i16,
+    request: &R,
+) -> (R::Response, Connection) {
+    eventually(Cluster::PATIENCE, "the broker serves", || {
+        let mut connection = cluster.connect(1).ok()?;
+        Some((connection.call(version, request).ok()?, connection))
+    })
 }
 
 /// The partition is idle, so the followers' fetch sessions skip it.
@@ -97,59 +109,46 @@ fn a_leader_that_was_frozen_takes_no_write_from_its_socket() {
 fn an_isolated_leader_serves_what_is_committed_and_sends_its_clients_away() {
     for_highwater_cluster(&options(), |cluster| {
         let mut connection = start(cluster);
-        let topic_id = cluster.metadata(1, &[TOPIC]).unwrap().topics[0].topic_id;
         let reader = librdkafka::read_later(cluster, TOPIC, 2);
         cluster
             .network()
             .unwrap()
             .partition(&[1], &[2, 3, CONTROLLER]);
-        let waiting = produce_later(cluster, 1, TOPIC, -1, FOR_EVER, one("uncommitted"));
+        let waiting = produce_request(TOPIC, vec![(0, one("uncommitted"))]).with_acks(-1);
+        let waiting = waiting.with_timeout_ms(i32::MAX);
+        let reply = connection.call(11, &waiting).unwrap();
         assert_eq!(
-            waiting.join().unwrap().error_code,
+            reply.responses[0].partition_responses[0].error_code,
             code::NOT_LEADER_OR_FOLLOWER
-        );
-        let reply = produce(&mut connection, TOPIC, -1, LONG, one("refused"));
-        assert_eq!(
-            (reply.error_code, reply.base_offset),
-            (code::NOT_LEADER_OR_FOLLOWER, -1)
         );
 
-        assert!(!fetch(&mut connection, TOPIC, 0).records.unwrap().is_empty());
-        // The second answer lets a consumer find the end of the partition.
-        let errors = [(); 3].map(|()| fetch(&mut connection, TOPIC, 1).error_code);
-        assert_eq!(
-            errors,
-            [
-                code::NOT_LEADER_OR_FOLLOWER,
-                code::NONE,
-                code::NOT_LEADER_OR_FOLLOWER
-            ]
-        );
+        let from = |offset| fetch_request(TOPIC, vec![fetch_partition(0, offset)]);
+        let answer = |offset| {
+            let (mut response, connection) = call_between_closings(cluster, 12, &from(offset));
+            (
+                response.responses.remove(0).partitions.remove(0),
+                connection,
+            )
+        };
         // A consumer that has read from the successor must not reset its position.
-        assert_eq!(
-            fetch(&mut connection, TOPIC, 9).error_code,
-            code::NOT_LEADER_OR_FOLLOWER
-        );
-        let wide = cluster.connect(1).unwrap().call(12, &among_many(TOPIC, 1));
-        assert_eq!(
-            wide.unwrap().responses[0].partitions[0].error_code,
-            code::NOT_LEADER_OR_FOLLOWER
-        );
-        let at_end = fetch_request(TOPIC, vec![fetch_partition(0, 1)]);
-        eventually(
-            Cluster::PATIENCE,
-            "a throttle, during which Java asks another broker",
-            || {
-                let refused = cluster.connect(1).ok()?.call(12, &at_end).ok()?;
-                (refused.throttle_time_ms > 0).then_some(())
-            },
-        );
-        let shared = ShareSession::new("g", "m").fetch(&mut connection, &[(topic_id, 0)], &[]);
-        assert_eq!(
-            shared.unwrap().responses[0].partitions[0].error_code,
-            code::NOT_LEADER_OR_FOLLOWER
-        );
-        assert_eq!(cluster.partition(1, TOPIC, 0).unwrap().leader, 1);
+        assert_eq!(answer(9).0.error_code, code::NOT_LEADER_OR_FOLLOWER);
+        // One that gets records keeps its connection, while those at the end lose theirs.
+        let mut reading = answer(0).1;
+        let mut is_closed = |what: &str, call: &dyn Fn(&mut Connection) -> bool| {
+            let (at_end, mut connection) = answer(1);
+            assert_eq!(at_end.error_code, code::NONE);
+            eventually(Cluster::PATIENCE, what, || {
+                assert!(!fetch(&mut reading, TOPIC, 0).records.unwrap().is_empty());
+                (!call(&mut connection)).then_some(())
+            });
+        };
+        is_closed("a consumer", &|it| it.call(12, &from(1)).is_ok());
+        is_closed("a consumer of many partitions", &|it| {
+            it.call(12, &among_many(TOPIC, 1)).is_ok()
+        });
+        is_closed("a client that asks for the leader", &|it| {
+            it.call(9, &MetadataRequest::default()).is_ok()
+        });
 
         let view = cluster
             .wait_for_partition_via(&[2, 3], TOPIC, 0, "another leader", |view| view.leader > 1);
@@ -200,7 +199,7 @@ fn a_leader_that_is_its_whole_isr_still_commits() {
 }
 
 #[test]
-fn an_isolated_broker_ends_a_rebalance_and_a_transactions_write() {
+fn an_isolated_broker_ends_a_waiting_rebalance_and_a_transactions_write() {
     for_highwater_cluster(&options(), |cluster| {
         let find = FindCoordinatorRequest::default().with_key(s("g"));
         let lone = eventually(Cluster::PATIENCE, "a coordinator", || {
@@ -219,25 +218,21 @@ fn an_isolated_broker_ends_a_rebalance_and_a_transactions_write() {
             .with_protocols(vec![
                 JoinGroupRequestProtocol::default().with_name(s("range")),
             ]);
-        let joined = eventually(Cluster::PATIENCE, "the member joins", || {
-            Some(connection.call(3, &join).unwrap())
-                .filter(|joined| joined.error_code == code::NONE)
+        eventually(Cluster::PATIENCE, "the member joins", || {
+            (connection.call(3, &join).unwrap().error_code == code::NONE).then_some(())
         });
+        // A second member waits for the first, which does not join again.
+        let mut second = cluster.connect(lone).unwrap();
+        second.send(3, &join).unwrap();
 
         cluster.network().unwrap().partition(&[lone], &others);
-        let sync = SyncGroupRequest::default()
-            .with_group_id(join.group_id)
-            .with_generation_id(joined.generation_id)
-            .with_member_id(joined.member_id);
-        assert_eq!(
-            connection.call(3, &sync).unwrap().error_code,
-            code::NOT_COORDINATOR
-        );
+        assert_eq!(second.read_frame().unwrap(), None);
         let write = producer.produce(TOPIC, 0, 0, 0).with_timeout_ms(100);
-        eventually(Cluster::PATIENCE, "the write is sent away", || {
-            let reply = connection.call(11, &write).unwrap();
+        let mut connection = eventually(Cluster::PATIENCE, "the write is sent away", || {
+            let mut connection = cluster.connect(lone).ok()?;
+            let reply = connection.call(11, &write).ok()?;
             (reply.responses[0].partition_responses[0].error_code == code::NOT_LEADER_OR_FOLLOWER)
-                .then_some(())
+                .then_some(connection)
         });
         eventually(Cluster::PATIENCE, "a producer that stays is closed", || {
             connection.call(11, &write).err()
@@ -256,18 +251,14 @@ fn the_last_broker_closes_no_connection() {
         for id in [CONTROLLER, 2, 3] {
             cluster.kill(id).unwrap();
         }
-        let mut refusals = || {
-            (0..2)
-                .map(|_| fetch(&mut connection, TOPIC, 1).error_code)
-                .max()
-        };
-        eventually(Cluster::PATIENCE, "the consumer is refused", || {
-            refusals().filter(|error| *error == code::NOT_LEADER_OR_FOLLOWER)
-        });
-        // Beyond the time for which any refused client may stay.
-        std::thread::sleep(Duration::from_secs(4));
-        let reply = produce(&mut connection, TOPIC, -1, LONG, one("refused"));
+        let reply = produce(&mut connection, TOPIC, -1, FOR_EVER, one("uncommitted"));
         assert_eq!(reply.error_code, code::NOT_LEADER_OR_FOLLOWER);
+        // For longer than a broker serves between two closings.
+        for _ in 0..12 {
+            let reply = produce(&mut connection, TOPIC, -1, LONG, one("refused"));
+            assert_eq!(reply.error_code, code::NOT_LEADER_OR_FOLLOWER);
+            std::thread::sleep(Duration::from_millis(500));
+        }
         assert!(!fetch(&mut connection, TOPIC, 0).records.unwrap().is_empty());
     });
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -36,7 +36,6 @@ pub struct ReplicaContext {
     /// When the broker's session with the controller expires, in ms after `started`.
     session_end_ms: AtomicI64,
     session_timeout_ms: AtomicI64,
-    may_have_successors: AtomicBool,
     /// For each leader, when the last fetch that it has answered was sent. Updated only without a session.
     fetched_ms: Mutex<BTreeMap<BrokerId, i64>>,
     broker_epoch: watch::Sender<Option<BrokerEpoch>>,
@@ -66,7 +65,6 @@ impl ReplicaContext {
             settings: ArcSwap::default(),
             session_end_ms: AtomicI64::new(i64::MAX),
             session_timeout_ms: AtomicI64::new(0),
-            may_have_successors: AtomicBool::new(false),
             fetched_ms: Mutex::default(),
             broker_epoch: watch::Sender::new(None),
             started: clock::now(),
@@ -131,11 +129,6 @@ impl ReplicaContext {
 
     pub(super) fn session_timeout_ms(&self) -> i64 {
         self.session_timeout_ms.load(Ordering::Relaxed)
-    }
-
-    /// Set while some leaders are cut off, and another broker may be running in their place.
-    pub fn may_have_successors(&self) -> &AtomicBool {
-        &self.may_have_successors
     }
 
     /// Whether the end given to [`set_session`](Self::set_session) has passed. It reads

@@ -30,7 +30,6 @@ mod part;
 mod readers;
 pub mod refusals;
 pub mod share;
-pub mod stranded;
 mod timing;
 
 pub use blocking_jobs::BlockingJobs;

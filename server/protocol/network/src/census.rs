@@ -120,14 +120,27 @@ impl Census {
 
     /// Whether the client of an open connection has named librdkafka, or a binding of it, as its software.
     pub(crate) fn is_librdkafka(&self, connection_id: u64) -> bool {
-        let counted = self.counted.lock();
-        let open = counted.open.get(&connection_id);
-        open.and_then(|open| open.software.as_deref())
-            .is_some_and(|[name, version]| {
-                name.contains("rdkafka")
-                    || version.contains("rdkafka")
-                    || name.starts_with("confluent-kafka-")
-            })
+        self.software_of(connection_id).is_some_and(|software| {
+            let [name, version] = &*software;
+            name.contains("rdkafka")
+                || version.contains("rdkafka")
+                || name.starts_with("confluent-kafka-")
+        })
+    }
+
+    /// Whether the client may be a command that exits when it loses its last connection: `kcat`, or one of our own.
+    pub(crate) fn may_give_up(&self, connection_id: u64) -> bool {
+        self.is_librdkafka(connection_id)
+            || (self.software_of(connection_id)).is_some_and(|it| &*it[0] == "highwater")
+    }
+
+    fn software_of(&self, connection_id: u64) -> Option<Software> {
+        self.counted
+            .lock()
+            .open
+            .get(&connection_id)?
+            .software
+            .clone()
     }
 
     pub(crate) fn on_named(&self, connection_id: u64, client: Client) {

@@ -14,6 +14,7 @@ mod linger;
 mod logging_in;
 mod parked;
 mod recall;
+mod sending_away;
 mod turn;
 
 use std::future::{Future, poll_fn};
@@ -179,6 +180,7 @@ impl Connection {
             if self.poll_login_timed_out(cx).is_ready() {
                 return Ok(Poll::Ready(End::Broken));
             }
+            self.send_away_if_waiting();
             self.handle_frames(cx);
             // A follower sends a request behind its parked fetch when one of its partitions cannot wait for that.
             if self.ctx.session.is_follower() && self.is_behind_parked() {
@@ -317,6 +319,9 @@ impl Connection {
     fn handle_frames(&mut self, cx: &mut Context<'_>) {
         self.note_mute();
         while !self.turn.is_over && self.may_handle() && self.frames.has_frame() {
+            if self.is_sent_away() {
+                return self.close(CloseReason::FailedWithoutResponse);
+            }
             self.working = None;
             let weight = match self.turn.poll_next(cx) {
                 Poll::Ready(()) => self.poll_weight(cx),

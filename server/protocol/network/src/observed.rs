@@ -124,7 +124,7 @@ impl RequestContext {
     pub fn refuse_as(&self, what: What, error: ResponseError, about: About, reason: &str) {
         self.count_quietly(error);
         if error == ResponseError::NotLeaderOrFollower {
-            self.session.on_misdirected();
+            self.session.set_served(false);
         }
         let attention = Attention::of(self.api_key, error);
         let what = match attention {
@@ -195,6 +195,7 @@ impl RequestContext {
     /// To be called for each batch that is appended.
     #[inline]
     pub fn on_written(&self, topic: &str, records: i64) {
+        self.session.set_served(true);
         if !self.session.milestones.has_written_more.load(Relaxed) {
             self.on_early_write(topic, records);
         }

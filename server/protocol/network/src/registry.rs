@@ -47,6 +47,7 @@ pub(super) struct Shared {
     began: Instant,
     stopping: AtomicBool,
     aborting: AtomicBool,
+    sends_clients_away: AtomicBool,
     next_connection_id: AtomicU64,
     open: Mutex<OpenConnections>,
     /// A connection has ended or logged in, or the settings are others.
@@ -114,6 +115,7 @@ impl Shared {
             wanted_listeners: watch::Sender::new(Some(listeners)),
             stopping: AtomicBool::new(false),
             aborting: AtomicBool::new(false),
+            sends_clients_away: AtomicBool::new(false),
             next_connection_id: AtomicU64::new(1),
             open: Mutex::default(),
             changed: Notify::new(),
@@ -291,6 +293,15 @@ impl NetworkSettings {
     ) {
         self.0.memory.waiting.set(waiting_bytes.into());
         self.0.memory.responses.set(response_bytes.into());
+    }
+
+    /// While this is on, a client's connection is closed at its next request, or at once if it waits for a response.
+    /// Connections that [are served](crate::Session::set_served) may go on writing and fetching.
+    pub fn send_clients_away(&self, is_on: bool) {
+        self.0.sends_clients_away.store(is_on, Ordering::Release);
+        if is_on {
+            self.0.wake_all();
+        }
     }
 
     /// The memory that the server shares with the node's state.

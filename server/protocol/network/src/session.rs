@@ -44,8 +44,6 @@ pub enum Proof {
 pub struct Fetches {
     /// When the latest one was answered, if it was a follower's, by the clock of the replicas.
     pub answered_ms: Mutex<Option<i64>>,
-    /// Whether the latest response has sent a consumer away from a leader that is cut off.
-    pub was_sent_away: AtomicBool,
 }
 
 /// What all requests of a connection share.
@@ -60,7 +58,7 @@ pub struct Session {
     /// Whether its latest Fetch was a follower's.
     is_follower: AtomicBool,
     fetches: Fetches,
-    misdirected_at: OnceLock<Instant>,
+    is_served: AtomicBool,
     fetch_state: OnceLock<Box<dyn Any + Send + Sync>>,
     group: AtomicU64,
     produce_state: OnceLock<Box<dyn Any + Send + Sync>>,
@@ -81,7 +79,7 @@ impl Session {
             parked_bytes: AtomicUsize::new(0),
             is_follower: AtomicBool::new(false),
             fetches: Fetches::default(),
-            misdirected_at: OnceLock::new(),
+            is_served: AtomicBool::new(false),
             fetch_state: OnceLock::new(),
             group: AtomicU64::new(0),
             produce_state: OnceLock::new(),
@@ -162,13 +160,14 @@ impl Session {
         &self.fetches
     }
 
-    pub(crate) fn on_misdirected(&self) {
-        self.misdirected_at.get_or_init(clock::now);
+    /// Says whether the latest write or fetch was of use to the client, which then has no reason to try another broker.
+    #[inline]
+    pub fn set_served(&self, is_served: bool) {
+        self.is_served.store(is_served, Relaxed);
     }
 
-    /// When a request of this connection first got NOT_LEADER_OR_FOLLOWER.
-    pub fn misdirected_at(&self) -> Option<Instant> {
-        self.misdirected_at.get().copied()
+    pub(crate) fn is_served(&self) -> bool {
+        self.is_served.load(Relaxed)
     }
 
     /// Where the handlers of Fetch and ListOffsets keep what a consumer's connection has met.

@@ -68,8 +68,8 @@ pub enum CloseReason {
     /// The api version is outside the handler's range.
     UnsupportedVersion,
     MalformedRequest,
-    /// Closing is the only way to notify the client: its Produce with acks=0 failed, or it keeps asking a broker that is
-    /// cut off for the leader.
+    /// Closing is the only way to notify the client: its Produce with acks=0 failed, or this broker may have been
+    /// replaced.
     FailedWithoutResponse,
     /// The handler panicked or its response could not be encoded.
     Internal,

@@ -213,6 +213,7 @@ pub(super) fn components(
     };
     Arc::new(Broker {
         network_metrics,
+        network: network.clone(),
         metrics_config: current.metrics(),
         authorizer,
         refusals,

@@ -1,7 +1,6 @@
 //! Tells the partitions when the broker's session with the controller ends, and finds out what that means for clients.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -10,15 +9,17 @@ use highwater_host::clock;
 use highwater_peer::lifecycle::{BrokerLifecycle, BrokerState};
 use highwater_replication::runtime::log_names;
 use tokio::sync::watch;
-use tokio::time::{sleep_until, timeout};
+use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::node::Broker;
 
 /// How often a broker without a session looks for leaders that are cut off.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a broker with such leaders looks whether they can have successors.
-const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-/// For how long they still count as having none: nodes that start listen before a controller is elected.
+/// While such leaders can have successors, the broker sends its clients away for so long...
+const CLOSING_TIME: Duration = Duration::from_secs(2);
+/// ...and then serves those that have found no other broker for so long.
+const SERVING_TIME: Duration = Duration::from_secs(4);
+/// For how long the leaders still count as having no successors: nodes that start listen before a controller is elected.
 const RETURN_TIME: Duration = Duration::from_secs(15);
 
 /// Follows the session for as long as the broker runs.
@@ -27,7 +28,7 @@ pub(super) async fn watch_session(broker: Arc<Broker>, lifecycle: Arc<BrokerLife
         let (is_cut_off, watched) = watch::channel(false);
         tokio::join!(
             report_end(&broker, &lifecycle, is_cut_off),
-            look_for_successors(&broker, watched)
+            send_clients_away(&broker, watched)
         );
     }
 }
@@ -70,10 +71,9 @@ async fn report_end(broker: &Broker, lifecycle: &BrokerLifecycle, is_cut_off: wa
     }
 }
 
-/// While leaders are cut off, keeps track of whether their clients may find another leader. They will not if the
+/// While leaders are cut off, has clients look for other leaders from time to time. They would find none if the
 /// processes of all other brokers have ended, or those of too many voters.
-async fn look_for_successors(broker: &Broker, mut is_cut_off: watch::Receiver<bool>) {
-    let may_have_successors = broker.replicas.context().may_have_successors();
+async fn send_clients_away(broker: &Broker, mut is_cut_off: watch::Receiver<bool>) {
     let mut alone_until = None;
     while is_cut_off.wait_for(|is_cut_off| *is_cut_off).await.is_ok() {
         let (image, own) = (broker.image(), broker.controller.broker_id());
@@ -85,11 +85,12 @@ async fn look_for_successors(broker: &Broker, mut is_cut_off: watch::Receiver<bo
         if gone.len() == count || is_quorum_gone {
             alone_until = Some(clock::now() + RETURN_TIME);
         }
-        may_have_successors.store(alone_until < Some(clock::now()), Relaxed);
+        let may_have_successors = alone_until < Some(clock::now()) && *is_cut_off.borrow();
+        broker.network.send_clients_away(may_have_successors);
         let is_over = is_cut_off.wait_for(|is_cut_off| !is_cut_off);
-        if timeout(PROBE_INTERVAL, is_over).await.is_ok() {
-            may_have_successors.store(false, Relaxed);
-        }
+        drop(timeout(CLOSING_TIME, is_over).await);
+        broker.network.send_clients_away(false);
+        sleep(SERVING_TIME).await;
     }
 }
 

@@ -11,8 +11,8 @@ use highwater_coordinator::transactions::TransactionCoordinator;
 use highwater_diagnosis::replicas::Watch;
 use highwater_groups::GroupCoordinator;
 use highwater_host::clock::now_ms;
-use highwater_network::NetworkMetrics;
 use highwater_network::StopFlag;
+use highwater_network::{NetworkMetrics, NetworkSettings};
 use highwater_peer::auto_topics::AutoTopicCreation;
 use highwater_peer::controller_channel::{ControllerChannel, ControllerChannels};
 use highwater_peer::producer_ids::ProducerIdManager;
@@ -63,6 +63,7 @@ pub struct Broker {
     pub forwarding: ControllerChannel,
     /// What clients may use, and have used.
     pub quotas: Arc<ClientQuotas>,
+    pub(crate) network: NetworkSettings,
     pub(crate) metrics_config: MetricsConfig,
     pub(crate) share_coordinator: Arc<ShareCoordinator>,
     pub(crate) security: Arc<NodeSecurity>,

@@ -54,7 +54,6 @@ pub use self::refusal::limits_of;
 use super::current_leader::{CurrentLeaders, means_another_leader};
 use super::pending::{EntryIndex, deadline_after, settle_each};
 use crate::part::RecordsPart;
-use crate::stranded::close_if_stranded;
 
 /// The first version that names the current leader beside an error (KIP-951).
 const CURRENT_LEADER_FROM: i16 = 10;
@@ -88,9 +87,6 @@ fn request_bytes(ctx: &RequestContext, body: &Bytes) -> usize {
 /// Handles a Produce request. It is appended on this thread, unless it has to wait for its topics, for its
 /// transaction's coordinator, or for the validation of an expensive batch.
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest) -> Dispatched {
-    if let Some(close) = close_if_cut_off(part, ctx, &request) {
-        return close.into();
-    }
     let is_known = is_known(part, ctx, &request);
     if !is_known || transactional::is_transactional(&request) {
         return handle_later(part, ctx, request, is_known);
@@ -100,16 +96,6 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ProduceRequest
         None => reply(part, ctx, request.timeout_ms, appending).into(),
         Some(expensive) => finish_later(part, ctx, request, appending, expensive),
     }
-}
-
-/// Closes the connection of a producer that keeps writing to a leader that is cut off.
-fn close_if_cut_off(
-    part: &RecordsPart,
-    ctx: &RequestContext,
-    request: &ProduceRequest,
-) -> Option<Reply> {
-    let is_for_cut_off_leader = || admission::names_only_cut_off_leaders(part, ctx, request);
-    close_if_stranded(&part.replicas, ctx, is_for_cut_off_leader)
 }
 
 /// Returns a future that handles `request` from the start: it waits briefly for the topics unless `is_known`, verifies

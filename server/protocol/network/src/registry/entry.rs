@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::Waker;
+use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
 use highwater_config::settings::NetworkConfig;
@@ -70,7 +71,6 @@ pub(crate) struct OpenConnection {
     shared: Arc<Shared>,
     id: u64,
     signal: Arc<StopSignal>,
-    registered: bool,
     /// Its part of each of [`Memory::accounts`].
     reported: [usize; 3],
 }
@@ -81,7 +81,6 @@ impl OpenConnection {
             shared,
             id,
             signal,
-            registered: false,
             reported: [0; 3],
         }
     }
@@ -174,13 +173,18 @@ impl OpenConnection {
         self.reported
     }
 
-    /// Registers the task that is woken when the server stops, and again when it aborts. A task keeps its waker for
-    /// life, but being woken takes it out of the register.
-    pub(crate) fn register(&mut self, waker: &Waker) {
-        if !self.registered || self.is_stopping() {
-            self.signal.waker.register(waker);
-            self.registered = true;
-        }
+    /// Registers the task that is woken when the server stops, aborts, or begins to send clients away.
+    pub(crate) fn register(&self, waker: &Waker) {
+        self.signal.waker.register(waker);
+    }
+
+    pub(crate) fn age(&self) -> Duration {
+        Duration::from_millis(self.now_ms().saturating_sub(self.signal.opened_ms))
+    }
+
+    #[inline]
+    pub(crate) fn sends_clients_away(&self) -> bool {
+        self.shared.sends_clients_away.load(Ordering::Acquire)
     }
 
     pub(crate) fn is_stopping(&self) -> bool {

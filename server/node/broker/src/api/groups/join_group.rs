@@ -15,7 +15,6 @@ use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafka_protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::cut_off::unless_cut_off;
 use super::sender::{Sender, note_new_member};
 use crate::api::coordinator_answer::{owned, owned_option, reply, text, text_option};
 use crate::node::GroupsPart;
@@ -44,8 +43,7 @@ pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: JoinGroup
     if join.member_id.is_empty() {
         note_new_member(part, ctx, &join.group_id, &join.new_member_id);
     }
-    let refusal = || JoinReply::error(ResponseError::NotCoordinator, "");
-    let answer = unless_cut_off(part, &request.group_id, part.groups.join(join), refusal);
+    let answer = part.groups.join(join);
     let reason = match &answer {
         Answer::Ready(joined) => joined.error.and_then(|error| reason(part, &request, error)),
         Answer::Parked(_) => None,

@@ -5,7 +5,6 @@ mod alter_share_group_offsets;
 mod commit_results;
 mod consumer_group_describe;
 mod consumer_group_heartbeat;
-mod cut_off;
 mod delete_groups;
 mod delete_share_group_offsets;
 mod describe_groups;

@@ -1,7 +1,5 @@
 //! SyncGroup (key 14): the leader brings the assignment, every member fetches its part.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use highwater_controller::authorizer::Resource;
 use highwater_groups::state::{SyncReply, SyncRequest};
@@ -10,7 +8,6 @@ use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 
-use super::cut_off::unless_cut_off;
 use super::sender::{Sender, note_member};
 use crate::api::coordinator_answer::{owned, owned_option, reply, text_option};
 use crate::node::GroupsPart;
@@ -48,9 +45,7 @@ pub(super) fn handle(part: &GroupsPart, ctx: &RequestContext, request: SyncGroup
     note_member(ctx, &request.group_id);
     // What the request has brought counts as part of the group.
     ctx.session.parks(0);
-    let group_id = Arc::clone(&request.group_id);
-    let refusal = || SyncReply::error(ResponseError::NotCoordinator);
-    let answer = unless_cut_off(part, &group_id, part.groups.sync(request), refusal);
+    let answer = part.groups.sync(request);
     reply(ctx, answer, move |ctx, answer| {
         respond(ctx, &sender, answer)
     })

@@ -7,7 +7,6 @@ use highwater_controller::authorizer::{Authorizer, Purpose, Resource};
 use highwater_diagnosis::{About, Address, What};
 use highwater_network::RequestContext;
 use highwater_records::advertised::node;
-use highwater_records::stranded::close_if_stranded;
 use highwater_replication::cluster::{ClusterImage, TopicImage, topic_name};
 use highwater_storage::TopicId;
 use highwater_wire::{CloseReason, Reply, ResponseBody};
@@ -50,11 +49,6 @@ pub(super) fn handle(
         return refuse(ctx, &request, error);
     }
     let response = describe(part, ctx, &request);
-    let names_cut_off_leader =
-        || (response.topics.iter()).any(|topic| has_cut_off_leader(part, topic));
-    if let Some(close) = close_if_stranded(&part.replicas, ctx, names_cut_off_leader) {
-        return close;
-    }
     let unknown = response
         .topics
         .iter()
@@ -78,17 +72,6 @@ pub(super) fn handle(
         part.stop.until_set(created).await;
         answer(&ctx, &request, &describe(&part, &ctx, &request))
     }))
-}
-
-/// Whether this broker leads a partition of `topic`, and is cut off there.
-fn has_cut_off_leader(part: &ClusterPart, topic: &MetadataResponseTopic) -> bool {
-    let name = topic.name.as_ref().map_or("", |name| name.as_str());
-    let indexes = topic
-        .partitions
-        .iter()
-        .map(|partition| partition.partition_index);
-    let mut replicas = indexes.filter_map(|index| part.replicas.partition(name, index).ok());
-    replicas.any(|replica| replica.check_not_cut_off().is_err())
 }
 
 /// Answers with `response`, unless that names a leader which is probably about to be replaced.

@@ -318,10 +318,10 @@ impl Fetch {
 
     /// Encodes the response, subject to the client's fetch quota. A client that is over its quota gets an empty
     /// response with a throttle time instead of the records.
-    fn answer(&self, context: FetchContext, mut evaluation: Evaluation) -> ResponseBody {
-        let pause_ms = self.refuse_if_cut_off(&mut evaluation);
+    fn answer(&self, context: FetchContext, evaluation: Evaluation) -> ResponseBody {
+        self.note_served(&evaluation);
         let Some(allowance) = &self.ctx.allowance else {
-            return self.send(context, evaluation, pause_ms);
+            return self.send(context, evaluation, 0);
         };
         let (_stopwatch, bytes) = (allowance.stopwatch(), evaluation.bytes());
         let verdict = quota::judge(&self.ctx, allowance, bytes);
@@ -336,7 +336,7 @@ impl Fetch {
                 .ctx
                 .encode(&response.with_throttle_time_ms(verdict.throttle_ms));
         }
-        let body = self.send(context, evaluation, verdict.throttle_ms.max(pause_ms));
+        let body = self.send(context, evaluation, verdict.throttle_ms);
         allowance.record(QuotaKind::Fetch, body.len().saturating_sub(bytes) as f64);
         body
     }

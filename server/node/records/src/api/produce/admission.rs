@@ -9,7 +9,6 @@ use highwater_replication::cluster::topic_name;
 use highwater_replication::runtime::partition::Partition;
 use highwater_storage::record_batch::{BatchHeader, Compression};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
 use super::refusal::Refusal;
@@ -58,21 +57,6 @@ pub(super) fn admit<'a>(
         });
     }
     Ok((partition, records))
-}
-
-/// Whether the partitions of `request` that this broker has are all led by it, and cut off.
-pub(super) fn names_only_cut_off_leaders(
-    part: &RecordsPart,
-    ctx: &RequestContext,
-    request: &ProduceRequest,
-) -> bool {
-    let found = request.topic_data.iter().flat_map(|topic| {
-        (topic.partition_data.iter()).filter_map(|data| find(part, ctx, topic, data.index).ok())
-    });
-    found
-        .map(|partition| partition.check_not_cut_off().is_err())
-        .min()
-        == Some(true)
 }
 
 fn find(

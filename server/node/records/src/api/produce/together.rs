@@ -17,9 +17,7 @@ use kafka_protocol::messages::ProduceRequest;
 use super::appending::{Appending, append_together};
 use super::authorization::denials;
 use super::conditional::condition_of;
-use super::{
-    close_if_cut_off, decode_and_handle, finish_later, handle_later, is_known, reply, transactional,
-};
+use super::{decode_and_handle, finish_later, handle_later, is_known, reply, transactional};
 use crate::part::RecordsPart;
 
 /// Requests of one connection and one API version that are checked, but not appended yet.
@@ -52,9 +50,6 @@ impl Together {
             return decode_and_handle(part, ctx, body).map(Some);
         }
         let request: ProduceRequest = decode(ctx.api_version, body)?;
-        if let Some(close) = close_if_cut_off(part, ctx, &request) {
-            return Ok(Some(close.into()));
-        }
         let is_known = is_known(part, ctx, &request);
         // A failure with `acks=0` closes the connection, so a request behind it must not be stored yet: it might get no
         // response.

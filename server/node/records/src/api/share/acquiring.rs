@@ -11,7 +11,6 @@ use bytes::Bytes;
 use futures_util::future::select_all;
 use highwater_controller::authorizer::Resource;
 use highwater_coordinator::share::{Acquired, Demand, Failure, Member, SessionPartition};
-use highwater_error_code::ErrorCode;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;
 use kafka_protocol::ResponseError;
@@ -256,19 +255,15 @@ impl Fetch {
         next
     }
 
-    /// Sends the member away from each leader that is cut off, and that has had no records for it. Returns whether
-    /// there is one.
-    pub(super) fn refuse_if_cut_off(&mut self) -> bool {
-        let mut is_refused = false;
-        for target in &mut self.targets {
-            if let Some(led) = target.led.as_ref().filter(|_| target.acquired.is_empty())
-                && let Err(error) = led.partition.check_not_cut_off()
-            {
-                target.failure.get_or_insert(bare(error.error_code()));
-                is_refused = true;
-            }
-        }
-        is_refused
+    /// Tells the connection whether this fetch [was of use](highwater_network::Session::set_served).
+    pub(super) fn note_served(&self) {
+        let has_records = self.targets.iter().filter_map(|target| {
+            let is_cut_off = target.led.as_ref()?.partition.check_not_cut_off().is_err();
+            is_cut_off.then_some(!target.acquired.is_empty())
+        });
+        self.ctx
+            .session
+            .set_served(has_records.max() != Some(false));
     }
 
     /// Makes the records that this fetch has acquired available again, without counting their delivery, and drops them

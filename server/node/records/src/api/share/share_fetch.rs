@@ -26,7 +26,6 @@ use super::acquiring::Fetch;
 use super::{admit, bare, invalid, put_partitions, reply, report};
 use crate::api::pending::deadline_after;
 use crate::share::SharePart;
-use crate::stranded;
 
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
@@ -208,7 +207,7 @@ impl Fetch {
     /// Encodes the response: the acquired records, the errors, and the outcomes in `acknowledged`. A partition with
     /// nothing to report is left out. If there are records, the response keeps this fetch alive until it is sent.
     fn answer(mut self, acknowledged: Vec<(TopicIdPartition, Option<Failure>)>) -> ResponseBody {
-        let is_sent_away = self.refuse_if_cut_off();
+        self.note_served();
         let (part, ctx) = (&self.part, &self.ctx);
         let (mut partitions, mut changed) = (BTreeMap::new(), BTreeMap::new());
         let mut bytes = 0;
@@ -255,9 +254,6 @@ impl Fetch {
             acquisition_lock_timeout_ms: self.settings.limits.lock_duration_ms as i32,
             ..Default::default()
         };
-        if is_sent_away && bytes == 0 {
-            response.throttle_time_ms = stranded::throttle_ms(&part.context.records.replicas);
-        }
         put_partitions!(part, ctx, partitions => response, ShareFetchableTopicResponse);
         let mut body = encode(ctx, response, bytes);
         if bytes > 0 {

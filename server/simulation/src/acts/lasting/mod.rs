@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use highwater_replication::cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_storage::BrokerId;
 use kafka_protocol::ResponseError;
-use simulation_machine::network::LinkFault;
+use simulation_machine::network::{LinkFault, Route};
 use simulation_machine::now_ms;
 use tokio::time::{sleep, timeout};
 
@@ -39,6 +39,9 @@ const INTERVAL: Duration = Duration::from_millis(700);
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 /// For how long after the end of its session a leader may count as confirmed, with a round trip.
 const CONFIRMED_MS: u64 = 2500;
+/// For how long a leader may acknowledge after it has been replaced, with a round trip.
+const REPLACED_MS: u64 = 3500;
+const WRITES_FOR_EACH_ROUTE: usize = 3;
 
 /// Begins and ends with a cluster that is whole.
 pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
@@ -61,6 +64,10 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
         _ => None,
     };
     let delay_ms = one_of(rng, &[0, 0, 100]);
+    let mut routes = rule.routes(cluster);
+    rng.shuffle(&mut routes);
+    let first_leader = leader_of(cluster, topics[0]).expect("the cluster is whole");
+    let loyal = Client::new(topics[0], WORK[0], &[first_leader], rng.fork());
     let distance = LinkFault::Slow {
         delay_ms,
         bytes_per_ms: 10_000,
@@ -77,7 +84,10 @@ pub(crate) fn play(cluster: &Cluster, rng: &mut Rng) {
             began_ms: Cell::new(0),
         };
         cluster.exposure.while_hindered(&brokers, || {
-            on_machine(&cluster.network, CLIENTS, act.run(clients, returning));
+            on_machine(&cluster.network, CLIENTS, async {
+                let routes = act.run(clients, returning, routes).await;
+                act.mend_one_at_a_time(routes, loyal).await;
+            });
         });
     });
     cluster.wait_until_whole();
@@ -103,6 +113,11 @@ fn create_topics(cluster: &Cluster, rule: Rule, rng: &mut Rng) -> (Vec<Topic>, u
     (topics, min_isr)
 }
 
+fn leader_of(cluster: &Cluster, topic: Topic) -> Option<i32> {
+    let image = cluster.observer.image()?;
+    Some(image.partition(topic.name, 0)?.leader?.0)
+}
+
 struct Act<'a> {
     cluster: &'a Cluster,
     rule: Rule,
@@ -113,7 +128,13 @@ struct Act<'a> {
 }
 
 impl Act<'_> {
-    async fn run(&self, mut clients: Vec<Client>, returning: Option<Client>) {
+    /// Blocks `routes`, and returns those that are still blocked in the end.
+    async fn run(
+        &self,
+        mut clients: Vec<Client>,
+        returning: Option<Client>,
+        mut routes: Vec<Route>,
+    ) -> Vec<Route> {
         // A reader may find no new records yet.
         let start = async |client: &mut Client| {
             while client.attempt().await.is_err() && client.work != Work::Read {
@@ -125,7 +146,7 @@ impl Act<'_> {
             story::fail("available again", "a client is not served before the fault");
         }
         let promises = Vec::from_iter(clients.iter().map(|client| self.promise_to(client)));
-        self.cluster.network.block(&self.rule.routes(self.cluster));
+        self.cluster.network.block(&routes);
         self.began_ms.set(now_ms());
         let clients = clients.into_iter().zip(promises);
         let served = join_all(clients.map(|(client, promise)| self.keep_working(client, promise)));
@@ -136,23 +157,48 @@ impl Act<'_> {
         };
         let returns = async {
             if let Some(client) = returning {
-                self.let_heartbeats_through(client).await;
+                self.let_heartbeats_through(client, &mut routes).await;
             }
         };
         tokio::join!(biased; served, self.watch_brokers(), waits, returns);
-        self.cluster.network.block(&[]);
+        routes
+    }
+
+    /// Each route goes one way, so all kinds of one-sided links occur. The `client` knows only its first leader.
+    async fn mend_one_at_a_time(&self, mut routes: Vec<Route>, client: Client) {
+        let is_replaced =
+            || leader_of(self.cluster, client.topic).is_some_and(|id| id != client.broker);
+        let mut replaced_ms = None;
+        while let Some((from, to)) = routes.pop() {
+            tracing::info!("{from} can connect to {to} again");
+            self.cluster.network.block(&routes);
+            for _ in 0..WRITES_FOR_EACH_ROUTE {
+                let asked_ms = now_ms();
+                replaced_ms = is_replaced().then(|| replaced_ms.unwrap_or(asked_ms));
+                if client.write(1).await.is_ok()
+                    && is_replaced()
+                    && let Some(since_ms) = replaced_ms.map(|at_ms| asked_ms - at_ms)
+                    && since_ms > REPLACED_MS
+                {
+                    story::fail(
+                        "a replaced leader soon acknowledges nothing",
+                        format_args!("broker {}, after {since_ms} ms", client.broker),
+                    );
+                }
+                sleep(INTERVAL).await;
+            }
+        }
         tracing::info!("the lasting fault ends");
     }
 
     /// Lets an isolated voter connect to the controllers again once it has been replaced. It still gets no metadata,
     /// which the active controller sends over connections of its own. The `client` knows no other broker.
-    async fn let_heartbeats_through(&self, client: Client) {
+    async fn let_heartbeats_through(&self, client: Client, routes: &mut Vec<Route>) {
         let (id, replaced_ms) = (client.broker, 2 * Timing::of_seed().session_ms + 5000);
         sleep(Duration::from_millis(replaced_ms)).await;
         tracing::info!("node {id} can connect to the controllers again");
-        let mut routes = self.rule.routes(self.cluster);
         routes.retain(|(from, to)| *from != ip(id) || to.port() != CONTROLLER_PORT);
-        self.cluster.network.block(&routes);
+        self.cluster.network.block(routes);
         while !self.is_over() {
             let asked_ms = now_ms();
             if client.write(1).await.is_ok() {

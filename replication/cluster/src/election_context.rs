@@ -24,6 +24,7 @@ pub struct ElectionContext<'a> {
 /// fit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Fitness {
+    pub(super) is_heard: bool,
     /// A stalled broker never learns that it leads, which is worse than refusing producers.
     pub(super) applies_metadata: bool,
     pub(super) room: Room,
@@ -76,7 +77,9 @@ impl<'a> ElectionContext<'a> {
     /// The fitness of a replica in `directory` of broker `id`.
     pub(super) fn fitness(self, id: BrokerId, directory: Uuid) -> Fitness {
         let reported = self.reported_room(id, directory);
+        let known = self.liveness.zip(self.image.broker(id));
         Fitness {
+            is_heard: !known.is_some_and(|(liveness, it)| liveness.is_silent(id, it.epoch)),
             applies_metadata: !self.is_stalled(id),
             room: reported.map_or(Room::Ample, |(room, _)| room),
         }

@@ -31,6 +31,8 @@ pub struct LivenessConfig {
     /// A broker whose heartbeat connection ended and that does not come back within this is fenced early; `None` to
     /// wait for the session to end.
     pub disconnect_grace_ms: Option<i64>,
+    /// A broker that is silent for longer is passed over in elections.
+    pub silence_ms: i64,
 }
 
 impl LivenessConfig {
@@ -40,7 +42,14 @@ impl LivenessConfig {
         Self {
             session_timeout_ms,
             disconnect_grace_ms: Some(session_timeout_ms / 4),
+            silence_ms: session_timeout_ms / 2,
         }
+    }
+
+    /// The same for brokers whose heartbeats come each `interval_ms`, which may be more than half a session.
+    pub fn with_heartbeats(mut self, interval_ms: i64) -> Self {
+        self.silence_ms = self.silence_ms.max(interval_ms + interval_ms / 4);
+        self
     }
 
     /// How often the controller checks for expired sessions.
@@ -85,6 +94,8 @@ pub struct BrokerLiveness {
     /// since. One that is still opening its logs looks like a dead one until its next heartbeat.
     unheard: BTreeSet<BrokerId>,
     active_since_ms: i64,
+    /// The time by which elections judge silence.
+    now_ms: i64,
 }
 
 impl BrokerLiveness {
@@ -98,6 +109,7 @@ impl BrokerLiveness {
             gone_controllers: BTreeSet::new(),
             unheard: fenced.map(|broker| broker.id).collect(),
             active_since_ms: now_ms,
+            now_ms,
         };
         for broker in image.brokers().values().filter(|broker| !broker.fenced) {
             liveness.begin_session(broker.id, broker.epoch, now_ms);
@@ -114,6 +126,11 @@ impl BrokerLiveness {
 
     pub fn set_config(&mut self, config: LivenessConfig) {
         self.config = config;
+    }
+
+    /// Notes the time for the elections that follow.
+    pub fn on_time(&mut self, now_ms: i64) {
+        self.now_ms = now_ms;
     }
 
     /// Starts or renews the session of a broker that has registered with `epoch`. It replaces the
@@ -325,6 +342,13 @@ impl BrokerLiveness {
                 .behind_since_ms
                 .map(|since| session.last_contact_ms.saturating_sub(since));
             behind_ms > Some(self.config.session_timeout_ms)
+        })
+    }
+
+    /// Whether a broker has missed heartbeats, and so may be about to be fenced.
+    pub(super) fn is_silent(&self, id: BrokerId, epoch: BrokerEpoch) -> bool {
+        self.session(id, epoch).is_some_and(|session| {
+            self.now_ms.saturating_sub(session.last_contact_ms) > self.config.silence_ms
         })
     }
 

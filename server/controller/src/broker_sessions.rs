@@ -72,6 +72,7 @@ impl BrokerSessions {
             _ => (epoch, BrokerLiveness::new(self.config, image, now_ms)),
         };
         let (_, liveness) = sessions.insert(of_epoch);
+        liveness.on_time(now_ms);
         act(liveness, now_ms)
     }
 

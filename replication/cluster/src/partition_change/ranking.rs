@@ -4,7 +4,8 @@
 //!
 //! 1. One that the kind of [`Election`] wants in place of the leader.
 //! 2. The current leader.
-//! 3. The fittest: one whose broker applies the metadata before one that is stalled, and then the one with more room.
+//! 3. The fittest: one whose broker is heard before one that is silent, then one that applies the metadata before one that
+//!    is stalled, and then the one with more room.
 //! 4. The first in the list of replicas.
 //!
 //! Only without a candidate does the [`LastResort`] count. Fitness has no say in that: a full disk loses no record, and a
@@ -82,7 +83,9 @@ pub(crate) fn is_less_fit_than_leader(
     partition.leader.is_some_and(|leader| {
         let [other, leader] =
             [id, leader].map(|id| context.fitness(id, partition.directory_of(id)));
-        other.room < leader.room || (leader.applies_metadata && !other.applies_metadata)
+        other.room < leader.room
+            || (leader.is_heard && !other.is_heard)
+            || (leader.applies_metadata && !other.applies_metadata)
     })
 }
 
@@ -100,6 +103,7 @@ pub(crate) fn relieves_full_leader(
     };
     partition.leader.and_then(settled) == Some(Room::Full)
         && settled(id) == Some(Room::Ample)
+        && !is_less_fit_than_leader(context, partition, id)
         && !context.is_stalled(id)
 }
 

@@ -147,6 +147,46 @@ fn a_preferred_leader_returns_only_if_it_is_in_no_way_less_fit() {
 }
 
 #[test]
+fn a_silent_broker_is_passed_over_while_another_is_heard() {
+    let after = |image: &ClusterImage,
+                 silent: &[i32],
+                 silent_ms,
+                 rule: &dyn Fn(ElectionContext<'_>) -> Vec<MetadataRecord>| {
+        let mut liveness = reported(image, &[]);
+        for broker in image
+            .brokers()
+            .values()
+            .filter(|it| !silent.contains(&it.id.0))
+        {
+            liveness.on_heartbeat(image, broker.id, broker.epoch, image.offset(), silent_ms);
+        }
+        liveness.on_time(silent_ms);
+        state(&apply(
+            image,
+            &rule(ElectionContext::new(image, &RULES, &liveness)),
+        ))
+        .3
+    };
+    let image = three_replicas();
+    let shut_down = |context: ElectionContext<'_>| {
+        begin_controlled_shutdown(context, BrokerId(1)).expect("registered")
+    };
+    assert_eq!(after(&image, &[2], 4500, &shut_down), 2);
+    assert_eq!(after(&image, &[2], 4501, &shut_down), 3);
+    assert_eq!(after(&image, &[2, 3], 4501, &shut_down), 2);
+
+    let to_second = PartitionChangeRecord {
+        leader: 2,
+        ..change(&image)
+    };
+    let image = apply(&image, &[to_second.into()]);
+    let preferred = |context: ElectionContext<'_>| Pass::Preferred.run(context, 10).0;
+    assert_eq!(after(&image, &[1], 4500, &preferred), 1);
+    assert_eq!(after(&image, &[1], 4501, &preferred), 2);
+    assert_eq!(after(&image, &[1, 2], 4501, &preferred), 1);
+}
+
+#[test]
 fn an_unclean_election_names_no_isr_that_stays_the_same() {
     let unclean = [("unclean.leader.election.enable", "true")];
     let image = with_replicas(&without_elr(&cluster_of(&[1])), "t", &[&[1]], &unclean);

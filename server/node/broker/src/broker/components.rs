@@ -48,7 +48,9 @@ pub(super) fn components(
 ) -> Arc<Broker> {
     let current = config.current();
     let session_timeout_ms = current.broker_session_timeout_ms.into();
-    let broker_sessions = Arc::new(BrokerSessions::new(LivenessConfig::new(session_timeout_ms)));
+    let liveness = LivenessConfig::new(session_timeout_ms)
+        .with_heartbeats(current.broker_heartbeat_interval_ms.into());
+    let broker_sessions = Arc::new(BrokerSessions::new(liveness));
     let forwarding = controllers.channel("forwarding", FORWARDING_TIMEOUT);
     let fetch_session_slots = usize::try_from(current.max_incremental_fetch_session_cache_slots);
     let memory = network.node_memory();

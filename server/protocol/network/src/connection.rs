@@ -407,6 +407,9 @@ impl Connection {
             self.open.note_known();
         }
         self.note_mute();
+        if let Some(limit) = self.ctx.session.silence_limit() {
+            self.idle_timer.as_mut().reset(clock::now() + limit);
+        }
         let mut stamp = RequestStamp {
             api_key: self.ctx.api_key,
             received_at: self.last_active,
@@ -481,9 +484,10 @@ impl Connection {
     /// Ends a connection on which nothing moved for the limit. As for Kafka, a request whose response is parked keeps
     /// none open: a client that is gone without a word would stay for as long as it asked to wait.
     fn poll_idle(&mut self, cx: &mut Context<'_>) -> Poll<End> {
+        let silence_limit = self.ctx.session.silence_limit();
         // A running handler may be changing things, so it may finish. It wakes the task when it has.
-        let Some(limit) = self
-            .idle_limit
+        let Some(limit) = (silence_limit.or(self.idle_limit))
+            .filter(|_| silence_limit.is_none() || self.queue.is_empty())
             .filter(|_| self.running.is_none() && self.muted.is_none())
         else {
             return Poll::Pending;

@@ -59,6 +59,8 @@ pub struct Session {
     is_follower: AtomicBool,
     fetches: Fetches,
     is_served: AtomicBool,
+    /// 0 is none.
+    silence_limit_ms: AtomicU64,
     fetch_state: OnceLock<Box<dyn Any + Send + Sync>>,
     group: AtomicU64,
     produce_state: OnceLock<Box<dyn Any + Send + Sync>>,
@@ -80,6 +82,7 @@ impl Session {
             is_follower: AtomicBool::new(false),
             fetches: Fetches::default(),
             is_served: AtomicBool::new(false),
+            silence_limit_ms: AtomicU64::new(0),
             fetch_state: OnceLock::new(),
             group: AtomicU64::new(0),
             produce_state: OnceLock::new(),
@@ -168,6 +171,17 @@ impl Session {
 
     pub(crate) fn is_served(&self) -> bool {
         self.is_served.load(Relaxed)
+    }
+
+    /// Has the connection closed if the client is silent for so long after a response. 0 ends that.
+    pub fn limit_silence(&self, limit_ms: u64) {
+        self.silence_limit_ms.store(limit_ms, Relaxed);
+    }
+
+    #[inline]
+    pub(crate) fn silence_limit(&self) -> Option<Duration> {
+        let limit_ms = self.silence_limit_ms.load(Relaxed);
+        (limit_ms > 0).then(|| Duration::from_millis(limit_ms))
     }
 
     /// Where the handlers of Fetch and ListOffsets keep what a consumer's connection has met.

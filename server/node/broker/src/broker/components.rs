@@ -159,6 +159,7 @@ pub(super) fn components(
         persister.clone(),
         dead_letters,
     );
+    let failovers = Failovers::new(timing);
     let parts = Parts {
         share: Arc::new(share),
         records,
@@ -168,6 +169,7 @@ pub(super) fn components(
             verifier: Arc::clone(&verifier),
             persister: persister.clone(),
             latest_offsets: Arc::new(latest_offsets),
+            failovers: Arc::clone(&failovers),
             replicas: Arc::clone(&replicas),
             auto_topics: auto_topics.clone(),
             controller: controller.clone(),
@@ -178,6 +180,7 @@ pub(super) fn components(
             transactions: Arc::clone(&transactions),
             groups: Arc::clone(&groups),
             producer_ids: producer_ids.clone(),
+            failovers: Arc::clone(&failovers),
             controller: controller.clone(),
         },
         cluster: Arc::new(ClusterPart {
@@ -187,7 +190,7 @@ pub(super) fn components(
             config: Arc::clone(&config),
             replicas: Arc::clone(&replicas),
             security: Arc::clone(&security),
-            failovers: Failovers::new(timing),
+            failovers,
             awaits_initial_data: false.into(),
             metadata_budget: MetadataBudget::new(
                 memory,

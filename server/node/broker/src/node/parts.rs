@@ -43,6 +43,7 @@ pub(crate) struct GroupsPart {
     pub(crate) verifier: Arc<TxnVerifier>,
     pub(crate) persister: Arc<dyn Persister>,
     pub(crate) latest_offsets: Arc<LatestOffsets>,
+    pub(crate) failovers: Arc<Failovers>,
     pub(crate) replicas: Arc<ReplicaManager>,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) controller: ControllerHandle,
@@ -55,6 +56,7 @@ pub(crate) struct TransactionsPart {
     pub(crate) transactions: Arc<TransactionCoordinator>,
     pub(crate) groups: Arc<GroupCoordinator>,
     pub(crate) producer_ids: ProducerIdManager,
+    pub(crate) failovers: Arc<Failovers>,
     pub(crate) controller: ControllerHandle,
 }
 

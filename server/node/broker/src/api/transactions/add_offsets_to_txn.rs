@@ -35,6 +35,7 @@ pub(super) fn handle(
             .add_partitions(id, producer, &[partition], 0),
         Err(error) => Answer::Ready(Err(error)),
     };
+    part.failovers.on_offsets_added(ctx);
     reply(ctx, answer, move |ctx, added| {
         let code = producer_code(
             ctx,

@@ -6,16 +6,23 @@
 //! From version 2.10 on, librdkafka also ends the thread of a broker that a response omits, and that thread clears the
 //! leader of its partitions, even one that the same response has just set. So the response that moves the partitions
 //! still lists their former leader, though not as a leader or an in-sync replica.
+//!
+//! The ended thread may also stay in a transactional producer's cache of group coordinators. The producer then waits
+//! for it after AddOffsetsToTxn, and asks for the coordinator again only when one of its connections changes its state.
+//! So a connection that falls silent between that and EndTxn is closed. If the transaction's own coordinator has
+//! moved meanwhile, the connection on which the producer has asked for it takes that part.
 
 mod rules;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use highwater_controller::metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_records::Timing;
+use highwater_replication::cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 use highwater_storage::{BrokerId, TopicId};
 use kafka_protocol::messages::MetadataRequest;
@@ -27,6 +34,12 @@ use self::rules::{Asker, REMEMBERED};
 
 /// The version of Metadata that librdkafka sends since it removes brokers.
 const REMOVES_BROKERS_FROM: i16 = 13;
+/// For how long librdkafka remembers a group's coordinator.
+const COORDINATOR_CACHED: Duration = Duration::from_secs(15 * 60);
+/// Within this time, a producer has found the successor of its transactions' coordinator.
+const COORDINATOR_SOUGHT: Duration = Duration::from_secs(20);
+/// librdkafka asks for a coordinator again only after a second. Far more than a round trip.
+const COORDINATOR_AWAITED_MS: u64 = 3000;
 
 /// The leaders that this broker has just lost, and those that have just been replaced.
 pub(crate) struct Failovers {
@@ -34,6 +47,8 @@ pub(crate) struct Failovers {
     /// Since when each of these leaders has not answered this broker's replica fetches.
     lost: Mutex<BTreeMap<BrokerId, Instant>>,
     departures: Mutex<BTreeMap<BrokerId, Departure>>,
+    /// When a broker last left or returned, in a cluster that has several and is used for transactions.
+    restarted_at: Mutex<Option<Instant>>,
 }
 
 /// A broker that has given up its leaderships because it has died or is shutting down.
@@ -58,6 +73,7 @@ impl Failovers {
             timing,
             lost: Mutex::default(),
             departures: Mutex::default(),
+            restarted_at: Mutex::default(),
         })
     }
 
@@ -91,6 +107,12 @@ impl Failovers {
 
     fn on_metadata(&self, before: &ClusterImage, image: &ClusterImage, delta: &ClusterDelta) {
         let is_leaving = |id| image.broker(id).is_some_and(|broker| !broker.is_active());
+        if (delta.changed_brokers.iter()).any(|id| before.is_active(*id) != image.is_active(*id))
+            && image.brokers().len() > 1
+            && image.topic(TRANSACTION_STATE_TOPIC).is_some()
+        {
+            *self.restarted_at.lock() = Some(clock::now());
+        }
         let mut moved = BTreeSet::new();
         for (topic, partitions) in &delta.changed_partitions {
             for index in partitions {
@@ -113,6 +135,26 @@ impl Failovers {
             if is_fenced(image, *id) {
                 departure.fenced_at.get_or_insert_with(clock::now);
             }
+        }
+    }
+
+    /// To be called for AddOffsetsToTxn. EndTxn lifts the limit that this may set.
+    pub(crate) fn on_offsets_added(&self, ctx: &RequestContext) {
+        self.limit_silence_after_restart(ctx, COORDINATOR_CACHED);
+    }
+
+    /// To be called when a client asks for the coordinator of its transactions.
+    pub(crate) fn on_transactions_found(&self, ctx: &RequestContext) {
+        self.limit_silence_after_restart(ctx, COORDINATOR_SOUGHT);
+    }
+
+    fn limit_silence_after_restart(&self, ctx: &RequestContext, within: Duration) {
+        let restarted_at = *self.restarted_at.lock();
+        if restarted_at.is_some_and(|at| clock::now() <= at + within)
+            && !self.timing.is_kafkas()
+            && ctx.is_librdkafka()
+        {
+            ctx.session.limit_silence(COORDINATOR_AWAITED_MS);
         }
     }
 

@@ -261,6 +261,25 @@ fn a_flood_without_acknowledgements_of_followers_leaves_them_room_to_catch_up() 
     });
 }
 
+#[test]
+fn a_roomy_leader_does_not_overrun_the_followers_that_it_needs() {
+    let options = ALL.iter().fold(ClusterOptions::new(), |options, id| {
+        options.set_on(*id, "replica.fetch.max.bytes", 1)
+    });
+    on_disks(options, (FileSystem::Tmpfs, 256, 250), |cluster| {
+        for id in [2, 3] {
+            cluster.disk(id).unwrap().leave_free(90).unwrap();
+        }
+        cluster.create_topic("bulk", &[&ALL[..]; 3], &[("min.insync.replicas", "2")]);
+        let outcome = flood(cluster, "bulk");
+        assert_eq!(outcome, json!({"error": "KAFKA_STORAGE_ERROR"}));
+        eventually(Cluster::PATIENCE, "a follower has all records", || {
+            let [leader, followers @ ..] = ALL.map(|id| sizes_on_disk(cluster, id, "bulk"));
+            followers.contains(&leader).then_some(())
+        });
+    });
+}
+
 /// The follower stays in the ISR, and never copies the backlog.
 #[test]
 fn a_follower_that_hangs_stops_no_producer_on_small_disks() {

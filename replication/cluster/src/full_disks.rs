@@ -72,3 +72,54 @@ impl Shortages {
         room.copied().unwrap_or(Room::Ample)
     }
 }
+
+/// How many more bytes of producers' records each of a follower's log directories takes, by their ids. Each figure is
+/// rounded down to a power of two, so that it seldom changes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Headroom(BTreeMap<Uuid, u64>);
+
+impl FromIterator<(Uuid, u64)> for Headroom {
+    fn from_iter<T: IntoIterator<Item = (Uuid, u64)>>(left: T) -> Self {
+        let rounded = |bytes: u64| bytes.checked_ilog2().map_or(0, |power| 1 << power);
+        Self(left.into_iter().map(|(id, it)| (id, rounded(it))).collect())
+    }
+}
+
+impl Headroom {
+    /// The value of the tagged field of fetches: for each directory its id and its bytes.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        for (id, bytes) in &self.0 {
+            out.extend(id.as_bytes());
+            out.extend(bytes.to_be_bytes());
+        }
+        out
+    }
+
+    /// Reads what [`encode`](Self::encode) gave.
+    pub fn decode(bytes: &[u8]) -> Result<Self, ReadError> {
+        let (mut reader, mut left) = (Reader::new(bytes), BTreeMap::new());
+        while !reader.remaining().is_empty() && left.len() < MAX_DIRECTORIES {
+            let id = Uuid::from_bytes(reader.array()?);
+            left.insert(id, u64::from_be_bytes(reader.array()?));
+        }
+        Ok(Self(left))
+    }
+
+    /// That of `directory`; `u64::MAX` if it is unknown. An unassigned one may be any.
+    pub fn of(&self, directory: Uuid) -> u64 {
+        let bytes = if is_unassigned(directory) {
+            self.0.values().min()
+        } else {
+            self.0.get(&directory)
+        };
+        bytes.copied().unwrap_or(u64::MAX)
+    }
+}
+
+/// What each fetch of a follower says about its disks.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DiskReport {
+    pub shortages: Shortages,
+    pub headroom: Headroom,
+}

@@ -6,16 +6,16 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 
 use arc_swap::ArcSwap;
 use highwater_storage::BrokerId;
+use uuid::Uuid;
 
-use crate::cluster::full_disks::Shortages;
+use crate::cluster::full_disks::DiskReport;
 use crate::cluster::image::PartitionImage;
 use crate::state::room::Backlog;
 
 /// The followers' reports, and what they have yet to copy.
 #[derive(Debug, Default)]
 pub struct FollowerDisks {
-    /// Only the brokers that have a full log directory.
-    full: ArcSwap<BTreeMap<BrokerId, Shortages>>,
+    reports: ArcSwap<BTreeMap<BrokerId, DiskReport>>,
     /// The sum of all partitions' backlogs.
     pub(super) backlog_bytes: AtomicU64,
     /// How many of them have not moved since a producer waited in vain. While there is one, no producer waits: the
@@ -56,31 +56,37 @@ impl FollowerDisks {
     }
 
     /// Takes what a fetch of `follower` says about its disks. `is_trusted` is asked only if that is news.
-    pub fn report(
-        &self,
-        follower: BrokerId,
-        shortages: Shortages,
-        is_trusted: impl FnOnce() -> bool,
-    ) {
-        let now = shortages.is_any_full().then_some(shortages);
-        if self.full.load().get(&follower) == now.as_ref() || !is_trusted() {
+    pub fn report(&self, follower: BrokerId, now: DiskReport, is_trusted: impl FnOnce() -> bool) {
+        if self.reports.load().get(&follower) == Some(&now) || !is_trusted() {
             return;
         }
-        self.full.rcu(|full| {
-            let mut full = BTreeMap::clone(full);
-            full.remove(&follower);
-            full.extend(now.clone().map(|shortages| (follower, shortages)));
-            full
+        self.reports.rcu(|reports| {
+            let mut reports = BTreeMap::clone(reports);
+            reports.insert(follower, now.clone());
+            reports
         });
     }
 
     pub(super) fn is_any_full(&self) -> bool {
-        !self.full.load().is_empty()
+        (self.reports.load().values()).any(|report| report.shortages.is_any_full())
     }
 
     /// Whether the replica of `partition` on `follower` lies on a full disk.
     pub(super) fn is_full(&self, partition: &PartitionImage, follower: BrokerId) -> bool {
         let directory = partition.directory_of(follower);
-        (self.full.load().get(&follower)).is_some_and(|shortages| shortages.is_full(directory))
+        (self.reports.load().get(&follower)).is_some_and(|it| it.shortages.is_full(directory))
+    }
+
+    /// The least headroom on any disk of any follower.
+    pub(super) fn least_headroom(&self) -> u64 {
+        let reports = self.reports.load();
+        let each = reports.values().map(|it| it.headroom.of(Uuid::nil()));
+        each.min().unwrap_or(u64::MAX)
+    }
+
+    /// The headroom for the replica of `partition` on `follower`; `u64::MAX` if it is unknown.
+    pub(super) fn headroom(&self, partition: &PartitionImage, follower: BrokerId) -> u64 {
+        let directory = partition.directory_of(follower);
+        (self.reports.load().get(&follower)).map_or(u64::MAX, |it| it.headroom.of(directory))
     }
 }

@@ -32,9 +32,15 @@ pub(crate) fn check_followers(
     Err(FullFollowers(full))
 }
 
-/// Whether the bytes that all followers of this broker have yet to copy might not fit into `space`. The followers' disks
-/// are taken to be like the leader's. Producers then have to wait: a refusal that ends within moments would let a later
-/// batch overtake the refused one.
+/// The least of the `headroom` of the in-sync followers, among the roomiest ones that the leader needs for `min_isr`.
+pub(crate) fn needed_headroom(mut headroom: Vec<u64>, min_isr: usize) -> u64 {
+    headroom.sort_unstable();
+    let needed = headroom.into_iter().rev().take(min_isr.saturating_sub(1));
+    needed.min().unwrap_or(u64::MAX)
+}
+
+/// Whether the bytes that all followers of this broker have yet to copy might not fit into `space`. Producers then have
+/// to wait: a refusal that ends within moments would let a later batch overtake the refused one.
 pub(crate) fn is_backlog_too_large(backlog_bytes: u64, space: u64) -> bool {
     backlog_bytes > space / BACKLOG_DIVISOR
 }
@@ -113,6 +119,12 @@ mod tests {
             let expected = (!refused_for.is_empty()).then(|| FullFollowers(refused_for.to_vec()));
             assert_eq!(refusal, expected, "{isr:?} {min_isr} {full:?}");
         }
+    }
+
+    #[test]
+    fn only_the_room_of_followers_that_the_minimum_needs_counts() {
+        let needed = |min_isr| needed_headroom(vec![8, 64], min_isr);
+        assert_eq!([1, 2, 3, 4].map(needed), [u64::MAX, 64, 8, 8]);
     }
 
     #[test]

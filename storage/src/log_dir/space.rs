@@ -153,7 +153,7 @@ impl LogDir {
         self.space.state.lock().left_for(appender)
     }
 
-    /// The same for followers, without a lock: each append of a leader asks for it.
+    /// The same for followers, or 0 while they are stopped. It takes no lock: each append of a leader asks for it.
     pub(crate) fn left_for_followers(&self) -> u64 {
         self.space.left_for_followers.load(Relaxed)
     }
@@ -204,7 +204,11 @@ impl LogDir {
             let before = space.refusal();
             change(&mut space);
             self.space.stopped.store(space.stopped(), Relaxed);
-            let left = space.left_for(Appender::Follower);
+            let left = if Appender::Follower.is_among(space.stopped()) {
+                0
+            } else {
+                space.left_for(Appender::Follower)
+            };
             self.space.left_for_followers.store(left, Relaxed);
             (before, space.refusal())
         };

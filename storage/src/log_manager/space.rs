@@ -29,4 +29,10 @@ impl LogManager {
         let dirs = self.data_dirs().iter();
         dirs.map(|log_dir| (log_dir.path(), log_dir.room()))
     }
+
+    /// [The space for followers](crate::Log::space_for_followers) in each log directory.
+    pub fn space_for_followers(&self) -> impl Iterator<Item = (&Path, u64)> {
+        let dirs = self.data_dirs().iter();
+        dirs.map(|log_dir| (log_dir.path(), log_dir.left_for_followers()))
+    }
 }

@@ -18,8 +18,10 @@ tags! {
     // Replication.
     /// A follower's log directories that are short of space. With it, a partition's limit of 0 bytes says that the
     /// follower has failed to append. The leader then waits no longer for that replica, and still sends it a single
-    /// batch to try again with.
+    /// batch to try again with, unless it has no [headroom](HEADROOM_TAG).
     ROOM_TAG = 0x4857 in ["FetchRequest"];
+    /// How many more bytes of producers' records each of a follower's log directories takes.
+    HEADROOM_TAG = 0x4858 in ["FetchRequest"];
     /// What the leader's cleaner has removed from a compacted partition.
     REMOVALS_TAG = 0x4859 in ["FetchResponse.PartitionData"];
     /// The offset below which a follower has to sync its log, if the response has records below it.

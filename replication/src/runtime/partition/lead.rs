@@ -22,6 +22,9 @@ use crate::state::replica_progress::FollowerFetch;
 use crate::state::replica_progress::ReplicaProgress;
 use crate::state::throttle_queue::ThrottledReplica;
 
+/// A follower that has no room for records still appends the markers of transactions.
+const MAX_MARKER_BYTES: usize = 128;
+
 /// The follower's side of a call to [`Partition::read_for_follower`].
 #[derive(Debug, Clone, Copy)]
 pub struct FollowerRead {
@@ -64,6 +67,12 @@ impl Partition {
         let request = if is_throttled && self.is_held_back_by_throttle(&view, fetch) {
             PartitionReadRequest {
                 max_bytes: 0,
+                at_least_one_batch: false,
+                ..request
+            }
+        } else if !fetch.can_append && self.has_no_room_on(replica) {
+            PartitionReadRequest {
+                max_bytes: MAX_MARKER_BYTES,
                 at_least_one_batch: false,
                 ..request
             }

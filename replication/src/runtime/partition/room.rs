@@ -10,9 +10,10 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::role::Partition;
+use crate::cluster::image::PartitionImage;
 use crate::cluster::topic_name::is_internal;
 use crate::state::leader::{LeaderEffects, LeaderState};
-use crate::state::room::{Backlog, check_followers, is_backlog_too_large};
+use crate::state::room::{Backlog, check_followers, is_backlog_too_large, needed_headroom};
 
 /// How long a batch waits for followers whose backlog might not fit on their disks.
 const BACKLOG_WAIT: Duration = Duration::from_secs(1);
@@ -36,10 +37,24 @@ impl Partition {
     pub fn is_too_far_ahead(&self) -> bool {
         let disks = &self.context.follower_disks;
         let backlog_bytes = disks.backlog_bytes.load(Relaxed);
-        backlog_bytes > 0
-            && is_backlog_too_large(backlog_bytes, self.log.space_for_followers())
-            && self.backlog.is_any()
+        let exceeds = |space| is_backlog_too_large(backlog_bytes, space);
+        // The leader's own disk stands for those of followers that report nothing.
+        self.backlog.is_any()
             && disks.stalled_backlogs.load(Relaxed) == 0
+            && (exceeds(self.log.space_for_followers())
+                || exceeds(disks.least_headroom()) && exceeds(self.needed_headroom()))
+    }
+
+    fn needed_headroom(&self) -> u64 {
+        let view = self.view.load();
+        let followers = view.isr.iter().filter(|id| Some(**id) != view.leader);
+        let headroom = followers.map(|id| self.headroom_on(*id));
+        needed_headroom(headroom.collect(), view.min_isr().unwrap_or(0))
+    }
+
+    /// Whether `follower` would refuse all records of this partition but markers.
+    pub(super) fn has_no_room_on(&self, follower: BrokerId) -> bool {
+        !is_internal(&self.topic_partition.topic) && self.headroom_on(follower) == 0
     }
 
     /// Waits until the followers have the present records, or the role or the ISR changes, but at most a second. Returns
@@ -81,10 +96,21 @@ impl Partition {
     }
 
     fn is_full_on(&self, follower: BrokerId) -> bool {
+        self.with_image(|partition| self.context.follower_disks.is_full(partition, follower))
+            .unwrap_or(false)
+    }
+
+    fn headroom_on(&self, follower: BrokerId) -> u64 {
+        self.with_image(|partition| self.context.follower_disks.headroom(partition, follower))
+            .unwrap_or(u64::MAX)
+    }
+
+    fn with_image<R>(&self, look: impl FnOnce(&PartitionImage) -> R) -> Option<R> {
         let image = self.context.image();
-        let topic = image.topic_by_id(self.topic_id);
-        let partition = topic.and_then(|topic| topic.partition(self.topic_partition.partition));
-        partition.is_some_and(|partition| self.context.follower_disks.is_full(partition, follower))
+        let topic = image.topic_by_id(self.topic_id)?;
+        topic
+            .partition(self.topic_partition.partition)
+            .map(|it| look(it))
     }
 
     /// [Updates](LeaderState::update_backlog) and publishes the backlog of `leader`. Other roles have none.

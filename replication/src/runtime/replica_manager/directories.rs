@@ -25,7 +25,7 @@ use crate::cluster::assign_dirs::DirectoryAssignment;
 use crate::cluster::directories::{
     LOST_DIRECTORY, ReplicaLocation, is_unassigned, wanted_directory,
 };
-use crate::cluster::full_disks::Shortages;
+use crate::cluster::full_disks::{DiskReport, Shortages};
 use crate::cluster::image::PartitionImage;
 use crate::cluster::topic_name::is_internal;
 use crate::runtime::partition::Partition;
@@ -260,6 +260,17 @@ impl ReplicaManager {
     /// The same for heartbeats, where a full directory counts as low until its followers have caught up.
     pub fn shortages_for_controller(&self) -> Shortages {
         self.shortages_with(|_, id| self.last_shortages.lock().is_full(id))
+    }
+
+    /// What this broker's fetches tell their leaders. Does not touch the disk.
+    pub fn disk_report(&self) -> DiskReport {
+        let ids = self.directory_ids.get();
+        let left = self.logs.space_for_followers();
+        let left = left.filter_map(|(path, bytes)| Some((*ids?.get(path)?, bytes)));
+        DiskReport {
+            shortages: self.shortages(),
+            headroom: left.collect(),
+        }
     }
 
     fn shortages_with(&self, may_be_full: impl Fn(&Path, Uuid) -> bool) -> Shortages {

@@ -11,7 +11,7 @@ use highwater_peer::directory_assignments::{send_assignments, tell_directories};
 use highwater_peer::leader_endpoint::PeerEndpoints;
 use highwater_peer::lifecycle::{BrokerLifecycle, LifecycleEnded};
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::full_disks::Shortages;
+use highwater_replication::cluster::full_disks::DiskReport;
 use highwater_replication::runtime::replica_manager::Peers;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
@@ -202,8 +202,8 @@ fn peers(broker: &Arc<Broker>, config: &BrokerConfig) -> Peers {
         on_contact: Arc::new(move |leader, is_answering| {
             failovers.on_contact(leader, is_answering)
         }),
-        shortages: Arc::new(move || {
-            (replicas.upgrade()).map_or_else(Shortages::default, |replicas| replicas.shortages())
+        disks: Arc::new(move || {
+            (replicas.upgrade()).map_or_else(DiskReport::default, |replicas| replicas.disk_report())
         }),
     };
     let timeout_ms = config.controller_socket_timeout_ms.unsigned_abs();

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::full_disks::Shortages;
+use highwater_replication::cluster::full_disks::DiskReport;
 use highwater_replication::runtime::BoxFuture;
 use highwater_replication::runtime::leader_endpoint::{
     FetchRequest, FetchResponse, LeaderEndpoint, LeaderEndpointError, LeaderEndpointFactory,
@@ -30,8 +30,8 @@ use crate::connections::Connections;
 type Image = dyn Fn() -> Arc<ClusterImage> + Send + Sync;
 /// Takes a leader, and whether it answers fetches.
 type OnContact = dyn Fn(BrokerId, bool) + Send + Sync;
-/// Returns this broker's log directories that are short of space.
-type OwnShortages = dyn Fn() -> Shortages + Send + Sync;
+/// Returns how much room this broker's log directories have.
+type OwnDisks = dyn Fn() -> DiskReport + Send + Sync;
 
 /// Makes endpoints, each with a connection of its own.
 #[derive(Clone)]
@@ -45,7 +45,7 @@ pub struct PeerEndpoints {
     /// Is called with false when a leader stops answering fetches, and with true when it answers again.
     pub on_contact: Arc<OnContact>,
     /// Each fetch tells the leader of these.
-    pub shortages: Arc<OwnShortages>,
+    pub disks: Arc<OwnDisks>,
 }
 
 impl fmt::Debug for PeerEndpoints {
@@ -69,7 +69,7 @@ impl LeaderEndpointFactory for PeerEndpoints {
             }),
             is_answered: AtomicBool::new(true),
             on_contact: Arc::clone(&self.on_contact),
-            shortages: Arc::clone(&self.shortages),
+            disks: Arc::clone(&self.disks),
             offsets: Questions::new(),
             epoch_ends: Questions::new(),
         })
@@ -86,7 +86,7 @@ struct PeerEndpoint {
     /// Whether the last fetch got a response.
     is_answered: AtomicBool,
     on_contact: Arc<OnContact>,
-    shortages: Arc<OwnShortages>,
+    disks: Arc<OwnDisks>,
     offsets: Questions<ReplicaOffset, i64>,
     epoch_ends: Questions<LeaderEpoch, Option<EpochEnd>>,
 }
@@ -156,7 +156,7 @@ impl LeaderEndpoint for PeerEndpoint {
             let is_follower = request.replica == self.link.replica;
             let fetched = client
                 .call_within(request::FETCH_VERSIONS, |_| {
-                    request::fetch(request, &(self.shortages)())
+                    request::fetch(request, &(self.disks)())
                 })
                 .await;
             if is_follower

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use highwater_replication::cluster::full_disks::Shortages;
+use highwater_replication::cluster::full_disks::DiskReport;
 use highwater_replication::runtime::leader_endpoint::{
     FetchPartition, FetchRequest, ReplicaOffset,
 };
-use highwater_storage::tags::{ROOM_TAG, SYNCED_TAG, encode_offset};
+use highwater_storage::tags::{HEADROOM_TAG, ROOM_TAG, SYNCED_TAG, encode_offset};
 use highwater_storage::{BrokerId, LeaderEpoch};
 use kafka_protocol::messages::fetch_request::{self, FetchTopic, ForgottenTopic, ReplicaState};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -29,7 +29,7 @@ const NONE: i32 = -1;
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 
-pub(super) fn fetch(request: FetchRequest, shortages: &Shortages) -> messages::FetchRequest {
+pub(super) fn fetch(request: FetchRequest, disks: &DiskReport) -> messages::FetchRequest {
     let state = ReplicaState::default()
         .with_replica_id(messages::BrokerId(request.replica.0))
         .with_replica_epoch(request.broker_epoch.0);
@@ -56,7 +56,8 @@ pub(super) fn fetch(request: FetchRequest, shortages: &Shortages) -> messages::F
         .with_session_epoch(request.session_epoch)
         .with_topics(topics.collect())
         .with_forgotten_topics_data(forgotten.collect())
-        .with_unknown_tagged_field(ROOM_TAG, shortages.encode().into())
+        .with_unknown_tagged_field(ROOM_TAG, disks.shortages.encode().into())
+        .with_unknown_tagged_field(HEADROOM_TAG, disks.headroom.encode().into())
 }
 
 fn fetch_partition(partition: &FetchPartition) -> fetch_request::FetchPartition {

@@ -83,7 +83,7 @@ fn fixture(port: u16) -> Fixture {
         client: config,
         image: Arc::new(move || latest.load_full()),
         on_contact: Arc::new(|_, _| {}),
-        shortages: Arc::new(Shortages::default),
+        disks: Arc::new(DiskReport::default),
     };
     Fixture {
         endpoint: endpoints.endpoint(LEADER, 0),

@@ -37,11 +37,11 @@ use bytes::Bytes;
 use highwater_diagnosis::transport;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;
-use highwater_replication::cluster::full_disks::Shortages;
+use highwater_replication::cluster::full_disks::{DiskReport, Headroom, Shortages};
 use highwater_replication::runtime::read::ReadIsolation;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
 use highwater_security::quotas::QuotaKind;
-use highwater_storage::tags::{ROOM_TAG, SYNCED_TAG, decode_offset};
+use highwater_storage::tags::{HEADROOM_TAG, ROOM_TAG, SYNCED_TAG, decode_offset};
 use highwater_storage::{BrokerEpoch, BrokerId, TopicId};
 use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
@@ -165,19 +165,31 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     }))
 }
 
-/// Tells this broker's leaders which disks of `follower` are full. Its session may have no partition to check.
+/// Tells this broker's leaders how much room the disks of `follower` have. Its session may have no partition to check.
 fn note_disks(
     part: &RecordsPart,
     ctx: &RequestContext,
     follower: BrokerId,
     request: &FetchRequest,
 ) {
-    let field = request.unknown_tagged_fields.get(&ROOM_TAG);
-    let Ok(shortages) = Shortages::decode(field.map_or(&[], |field| field)) else {
+    let field = |tag| {
+        request
+            .unknown_tagged_fields
+            .get(&tag)
+            .map_or(&[][..], |it| it)
+    };
+    let (Ok(shortages), Ok(headroom)) = (
+        Shortages::decode(field(ROOM_TAG)),
+        Headroom::decode(field(HEADROOM_TAG)),
+    ) else {
         return tracing::debug!(%follower, "cannot read what a fetch says about the follower's disks");
     };
     let context = part.replicas.context();
-    (context.follower_disks()).report(follower, shortages, || {
+    let disks = DiskReport {
+        shortages,
+        headroom,
+    };
+    (context.follower_disks()).report(follower, disks, || {
         follower != context.local_broker()
             && context.image().broker(follower).is_some()
             && is_broker(part, ctx)

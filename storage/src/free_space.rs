@@ -3,7 +3,7 @@
 //! Appenders stop one after another, so that a full disk stops producers and nothing else. The crate's README says
 //! what each leaves room for.
 //!
-//! The file system's figure is only a hint: btrfs reports it late, and most quotas are not in it. So a write that finds
+//! The file system's figure is only a hint: most quotas are not in it. So a write that finds
 //! the disk full stops producers and followers too, until a trial write succeeds.
 
 use highwater_types::Room;

@@ -28,6 +28,7 @@ pub enum FileSystem {
     Tmpfs,
     Ext4,
     Xfs,
+    Btrfs,
 }
 
 /// A mounted file system of limited size; it is unmounted when this is dropped.
@@ -81,6 +82,7 @@ impl SmallDisk {
             FileSystem::Tmpfs => None,
             FileSystem::Ext4 => Some("mkfs.ext4"),
             FileSystem::Xfs => Some("mkfs.xfs"),
+            FileSystem::Btrfs => Some("mkfs.btrfs"),
         };
         let image = if let Some(format) = format {
             // There it is removed with the cluster's folder, also if the tests are killed.

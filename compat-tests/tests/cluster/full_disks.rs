@@ -156,6 +156,22 @@ fn producers_fill_three_xfs_disks() {
     on_disks(ClusterOptions::new(), XFS, producers_fill_all_disks);
 }
 
+/// btrfs reports free blocks that no file can get, and counts data only after its writeback.
+#[test]
+fn a_burst_stops_at_the_floor_of_a_btrfs_disk() {
+    let options = ClusterOptions::new();
+    on_disks(options, (FileSystem::Btrfs, 320, 320), |cluster| {
+        cluster.create_topic("bulk", &[&[1]], &[]);
+        let mut connection = cluster.connect(1).unwrap();
+        let mut replies = (0..2000).map(|_| produce(&mut connection, "bulk", 1, LONG, large()));
+        let refusal = replies.find(|reply| reply.error_code != code::NONE);
+        let message = refusal.unwrap().error_message.unwrap();
+        assert!(message.contains("bytes are free"), "{message}");
+        let room = std::fs::write(cluster.data(1).unwrap().join("room"), vec![1; 24 << 20]);
+        room.unwrap();
+    });
+}
+
 /// No leader resigns for replicas that are full too.
 fn another_program_fills_all_disks(cluster: &mut Cluster) {
     cluster.create_topic("bulk", &[&ALL], &[]);

@@ -159,7 +159,8 @@ pub fn space(path: impl AsRef<Path>) -> io::Result<Space> {
     host::with(|host| host.space(path.as_ref()))
 }
 
-/// As [`space`], but for root the blocks that are kept from other users count as usable.
+/// As [`space`], but for root the blocks that are kept from other users count as usable. On btrfs they
+/// do not, and neither does the space for data that is not yet written back.
 pub fn writable_space(path: impl AsRef<Path>) -> io::Result<Space> {
     host::with(|host| host.writable_space(path.as_ref()))
 }

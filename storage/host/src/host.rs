@@ -269,6 +269,14 @@ impl Host for System {
         let space = rustix::fs::statvfs(path)?;
         let bytes = |blocks: u64| blocks.saturating_mul(space.f_frsize);
         let (total_bytes, mut usable_bytes) = (bytes(space.f_blocks), bytes(space.f_bavail));
+        #[cfg(target_os = "linux")]
+        if let Some(unwritten_bytes) = crate::system::unwritten_on_btrfs(path)? {
+            // Its other free blocks are for no file, not even root's.
+            return Ok(Space {
+                total_bytes,
+                usable_bytes: usable_bytes.saturating_sub(unwritten_bytes),
+            });
+        }
         if *IS_ROOT {
             // ext4 counts these as free, but keeps them from root too.
             let kept_bytes = (total_bytes / 50).min(16 << 20);

@@ -1,6 +1,8 @@
 //! What differs between operating systems. Each use of something that only Linux has comes with a fallback for other Unix
 //! systems. `HIGHWATER_PORTABLE=1` selects the fallbacks on Linux too, so that tests reach them without another build.
 
+#[cfg(target_os = "linux")]
+mod btrfs;
 mod cgroup;
 mod files;
 mod flavor;
@@ -12,6 +14,8 @@ mod process;
 mod process_stats;
 mod sendfile;
 
+#[cfg(target_os = "linux")]
+pub(crate) use btrfs::unwritten_on_btrfs;
 pub(crate) use files::{reserve, sync};
 pub(crate) use limits::memory_limit;
 pub use limits::{GIVEN_MEMORY, descriptor_limit, mapped_files_limit};

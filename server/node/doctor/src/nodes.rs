@@ -1,7 +1,7 @@
 //! What will stop a broker unless somebody acts: a certificate that ends, and a disk that fills. Only what has
-//! happened is a problem. A disk that syncs slowly gets a remark too.
+//! happened is a problem. A disk that syncs slowly gets a remark too, and so does a listener that only some brokers have.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use highwater_diagnosis::text::{counted, duration};
 use highwater_diagnosis::{About, Report};
@@ -24,6 +24,26 @@ pub(crate) fn findings(reports: &[Report]) -> impl Iterator<Item = Finding> {
     ]
     .into_iter()
     .flatten()
+    .chain(missing_listeners(reports))
+}
+
+fn missing_listeners(reports: &[Report]) -> impl Iterator<Item = Finding> {
+    let all = || reports.iter().flat_map(|report| &report.listeners);
+    let lacking = all().filter(|listener| !listener.lacking_on.is_empty());
+    let lacking = BTreeMap::from_iter(lacking.map(|it| (&it.name, &it.lacking_on)));
+    lacking.into_iter().map(move |(name, brokers)| {
+        let mut states = all().filter(|listener| listener.name == *name);
+        let is_used = states.any(|it| it.arrived_from.as_ref().is_none_or(|hosts| !hosts.is_empty()));
+        let brokers = listed(brokers.iter().map(|id| format!("broker {id}")));
+        let subject = format!(
+            "The listener {name} is missing on {brokers}, so its clients find no leader or coordinator there."
+        );
+        let remedy = "Add it to listeners and advertised.listeners on every broker.";
+        let sentences = vec![(Part::Subject, subject), (Part::Remedy, remedy.to_owned())];
+        let (symptom, who) = (Symptom::NoConnection, format!("the clients of listener {name}"));
+        let finding = Finding::of_parts(symptom, Cause::MissingListener, About::default(), who, sentences);
+        finding.with(if is_used { Severity::Problem } else { Severity::Fact })
+    })
 }
 
 fn certificates(reports: &[Report], has_expired: bool) -> Option<Finding> {

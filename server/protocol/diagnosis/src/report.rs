@@ -86,6 +86,9 @@ pub struct ListenerState {
     pub advertises_own_loopback: bool,
     /// The hosts from which producers or consumers have come; `None` if they are too many to keep.
     pub arrived_from: Option<BTreeSet<String>>,
+    /// The unfenced brokers that do not advertise it.
+    #[serde(default)]
+    pub lacking_on: BTreeSet<i32>,
 }
 
 /// The open connections of one client to one listener.

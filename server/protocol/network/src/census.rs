@@ -78,6 +78,7 @@ impl Census {
             name: listener.name.clone(),
             advertises_own_loopback: advertises_own_loopback(listener),
             arrived_from: Some(BTreeSet::new()),
+            lacking_on: BTreeSet::new(),
         };
         let mut counted = self.counted.lock();
         counted.listeners.entry(listener.name.clone()).or_default();

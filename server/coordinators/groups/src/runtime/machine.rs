@@ -25,7 +25,7 @@ impl StateMachine for GroupShard {
     const HAS_FIXED_PARTITIONS: bool = false;
 
     fn replay(&mut self, offset: i64, record: ReplayedRecord, now: Now) {
-        GroupShard::replay(self, offset, record, now);
+        self.load(offset, record, now);
     }
 
     fn on_loaded(&mut self, now: Now) -> Effects<Self> {

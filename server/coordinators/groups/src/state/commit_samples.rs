@@ -10,7 +10,6 @@ use highwater_diagnosis::groups::Commit;
 use highwater_diagnosis::samples::{DENSE, Samples};
 use highwater_diagnosis::{KEPT_MS, RECENT_MS};
 
-use super::CommitRequest;
 use super::group::{CommittedOffset, Group};
 
 /// The partitions of one shard that are tracked. Further ones seem to have moved with their last commit.
@@ -35,45 +34,42 @@ fn key(group: &str, topic: &str, partition: i32) -> u64 {
 }
 
 impl CommitSamples {
-    /// Call this before `request` is applied to `group`. `has_room` says whether there is memory for another partition.
+    /// Call this before the commit of `offset`, made `at_ms`, is applied to `group`. `has_room` says whether there is
+    /// memory for another partition.
     pub(super) fn on_commit(
         &mut self,
         group: Option<&Group>,
-        request: &CommitRequest,
+        (group_id, topic, partition): (&str, &str, i32),
+        (offset, at_ms): (i64, i64),
         has_room: impl Fn() -> bool,
-        now_ms: i64,
     ) {
-        if now_ms.abs_diff(self.swept_at_ms) > RECENT_MS {
-            self.swept_at_ms = now_ms;
+        let key = key(group_id, topic, partition);
+        let Some(old) = group.and_then(|group| group.offsets.get(topic)?.get(&partition)) else {
+            // A deleted group or topic of the same name may have left samples.
+            self.all.remove(&key);
+            return;
+        };
+        if at_ms.abs_diff(self.swept_at_ms) > RECENT_MS {
+            self.swept_at_ms = at_ms;
             self.all
-                .retain(|_, moves| now_ms.abs_diff(moves.committed_at_ms) < KEPT_MS);
+                .retain(|_, moves| at_ms.abs_diff(moves.committed_at_ms) < KEPT_MS);
             self.all.shrink_to_fit();
         }
-        for new in &request.offsets {
-            let key = key(&request.group_id, &new.topic, new.partition);
-            let Some(old) =
-                group.and_then(|group| group.offsets.get(&new.topic)?.get(&new.partition))
-            else {
-                // A deleted group or topic of the same name may have left samples.
-                self.all.remove(&key);
-                continue;
-            };
-            if !self.all.contains_key(&key) && (self.all.len() == CAPACITY || !has_room()) {
-                continue;
-            }
-            let moves = self.all.entry(key).or_default();
-            let latest = moves.samples.latest_offset().unwrap_or_else(|| {
-                moves.samples.record(old.offset, old.commit_timestamp_ms);
-                old.offset
-            });
-            if new.offset == latest {
-                moves.step = moves.step.max(0);
-            } else {
-                moves.samples.record(new.offset, now_ms);
-                moves.step = new.offset.saturating_sub(latest);
-            }
-            moves.committed_at_ms = now_ms;
+        if !self.all.contains_key(&key) && (self.all.len() == CAPACITY || !has_room()) {
+            return;
         }
+        let moves = self.all.entry(key).or_default();
+        let latest = moves.samples.latest_offset().unwrap_or_else(|| {
+            moves.samples.record(old.offset, old.commit_timestamp_ms);
+            old.offset
+        });
+        if offset == latest {
+            moves.step = moves.step.max(0);
+        } else {
+            moves.samples.record(offset, at_ms);
+            moves.step = offset.saturating_sub(latest);
+        }
+        moves.committed_at_ms = at_ms;
     }
 
     pub(super) fn report(

@@ -129,8 +129,10 @@ impl GroupShard {
     ) -> (CommitOutcome, Vec<GroupRecord>) {
         let (group, budget) = (self.groups.get(&request.group_id), self.charge.budget());
         let has_room = || budget.is_none_or(|budget| budget.account.has_room(0, Growth::New));
-        self.commit_samples
-            .on_commit(group, request, has_room, now.wall_ms);
+        for new in &request.offsets {
+            let name = (&*request.group_id, &*new.topic, new.partition);
+            (self.commit_samples).on_commit(group, name, (new.offset, now.wall_ms), has_room);
+        }
         let mut partitions = Vec::with_capacity(request.offsets.len());
         let max_bytes = self.config.offset_metadata_max_bytes;
         let mut records = Vec::with_capacity(request.offsets.len());

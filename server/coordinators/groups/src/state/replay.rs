@@ -3,6 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use highwater_diagnosis::KEPT_MS;
+
 use super::consumer::{ConsumerGroup, StoredGroup};
 use super::effects::Effects;
 use super::group::{CommittedOffset, Group, GroupState};
@@ -57,6 +59,25 @@ impl GroupShard {
             GroupType::Share => apply_part(&mut self.shares.committed, group_id, part),
             _ => self.apply_committed_part(group_id, part),
         }
+    }
+
+    /// Applies one record of a log that is being loaded. Its recent commits show how the groups have been moving.
+    pub(crate) fn load(&mut self, offset: i64, replayed: ReplayedRecord, now: Now) {
+        if let ReplayedRecord::Plain(record, _) | ReplayedRecord::Transactional { record, .. } =
+            &replayed
+            && let GroupRecord::OffsetCommit {
+                group,
+                topic,
+                partition,
+                value: Some(value),
+            } = record
+            && now.wall_ms.abs_diff(value.commit_timestamp_ms) < KEPT_MS
+        {
+            let commit = (value.offset, value.commit_timestamp_ms);
+            let (known, name) = (self.groups.get(&**group), (&**group, &**topic, *partition));
+            self.commit_samples.on_commit(known, name, commit, || true);
+        }
+        self.replay(offset, replayed, now);
     }
 
     /// Applies one record of the log, in order.

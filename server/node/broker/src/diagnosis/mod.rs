@@ -6,6 +6,7 @@ mod reasons;
 pub(crate) mod replicas;
 mod topics;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use highwater_diagnosis::replicas::{Replicas, Selection};
@@ -72,6 +73,9 @@ impl<'a> Reporter<'a> {
                 event.detail = reasons::of(broker, &image, event).unwrap_or_default();
             }
         }
+        for listener in &mut report.listeners {
+            listener.lacking_on = lacking_on(&image, &listener.name);
+        }
         (report.groups, report.traffic) = groups::report(broker, query).await;
         report.topics = topics::problems(broker, &image, &report).await;
         report.lookalikes = topics::lookalikes(&image, &report);
@@ -90,6 +94,15 @@ impl Broker {
             ..Report::default()
         }
     }
+}
+
+/// The unfenced brokers that lack `listener`. Empty if all do, as with that of the controllers.
+fn lacking_on(image: &ClusterImage, listener: &str) -> BTreeSet<i32> {
+    let unfenced = image.brokers().values().filter(|broker| !broker.fenced);
+    let (having, lacking): (Vec<_>, Vec<_>) =
+        unfenced.partition(|broker| broker.end_points.iter().any(|it| it.name == listener));
+    let lacking = lacking.into_iter().filter(|_| !having.is_empty());
+    lacking.map(|broker| broker.id.0).collect()
 }
 
 /// False if the ACL, quota, setting or address behind `event` has changed since.

@@ -131,21 +131,34 @@ fn of_join(error: ResponseError) -> Option<Advice> {
     })
 }
 
-/// Whether the client has just lost its membership against its will.
-fn has_dropped_out(event: &Event, group: Option<&GroupReport>) -> bool {
-    caused_by(event, group).any(|it| {
+/// The changes of membership around `event` that may have ended that of its client.
+fn departures<'a>(
+    event: &'a Event,
+    group: Option<&'a GroupReport>,
+) -> impl Iterator<Item = &'a Rebalance> {
+    caused_by(event, group).filter(|it| {
         it.age_ms.abs_diff(event.age_ms) < RECENT_MS
-            && (it.cause.is_unannounced()
-                || matches!(
-                    it.cause,
-                    RebalanceCause::PollTimeout | RebalanceCause::Returned
-                ))
+            && (it.cause.is_departure() || it.cause == RebalanceCause::Returned)
     })
+}
+
+/// Whether the member has lost its membership against its will.
+fn is_drop_out(departure: &Rebalance) -> bool {
+    !matches!(
+        departure.cause,
+        RebalanceCause::Left | RebalanceCause::Replaced
+    )
+}
+
+/// Members often share a client id, so only the departure that is closest to `event` counts.
+fn has_dropped_out(event: &Event, group: Option<&GroupReport>) -> bool {
+    let closest = departures(event, group).min_by_key(|it| it.age_ms.abs_diff(event.age_ms));
+    closest.is_some_and(is_drop_out)
 }
 
 fn of_outsider(event: &Event, group: &GroupReport) -> Option<Advice> {
     // librdkafka forgets its member id when it drops out, and then commits as an outsider does.
-    (group.members > 0 && !has_dropped_out(event, Some(group))).then_some((
+    (group.members > 0 && !departures(event, Some(group)).any(is_drop_out)).then_some((
         GroupCause::RefusedCommits,
         "Use subscribe() instead of assign(), or another group.id. To change the group's offsets, stop its members \
          first.",

@@ -25,7 +25,7 @@ const GROWTH: f64 = 1.1;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Status {
-    /// No record has waited for longer than the group usually takes.
+    /// Neither a record nor the next fetch has waited for longer than the group usually takes.
     CaughtUp,
     /// It works off a backlog, or it is too early to say.
     Behind,
@@ -240,6 +240,14 @@ impl<'a> Lag<'a> {
             .map_or(stable_ms, |commit| commit.unchanged_ms.min(stable_ms))
     }
 
+    /// For how long the member is known not to have fetched the partition from its leader.
+    fn stopped_ms(&self) -> u64 {
+        match self.reader {
+            Reader::Absent => self.still_ms(),
+            reader => reader.cursor().map_or(0, |cursor| cursor.fetch_age_ms),
+        }
+    }
+
     fn judge(&self, rates: Option<Rates>, busy_age_ms: Option<u64>) -> Status {
         let usual_ms = self.rhythm_ms().unwrap_or(0).saturating_add(SETTLE_MS);
         // After assign(), a consumer commits without being a member.
@@ -252,7 +260,7 @@ impl<'a> Lag<'a> {
             Status::NoMembers
         } else if let Some(stall) = self.stall(busy_age_ms) {
             Status::Stalled(stall)
-        } else if self.waited_ms() < usual_ms {
+        } else if self.waited_ms().max(self.stopped_ms()) < usual_ms {
             Status::CaughtUp
         } else {
             rates.map_or(Status::Behind, Status::FallingBehind)
@@ -268,10 +276,6 @@ impl<'a> Lag<'a> {
         if let Some(again) = self.lasting_repetition() {
             return Some(Stall::GoesBack(again));
         }
-        let stopped_ms = match self.reader {
-            Reader::Absent => self.still_ms(),
-            reader => reader.cursor().map_or(0, |cursor| cursor.fetch_age_ms),
-        };
         let waited_ms = match self.waited_ms() {
             least_ms @ ..LASTING_MS => least_ms,
             // Older samples are sparse, so by the least time a stall would be found late, and then come and go.
@@ -291,7 +295,7 @@ impl<'a> Lag<'a> {
             .is_some_and(|commit| self.waiting() > commit.step.max(1));
         let has_rhythm = self.rhythm_ms().is_some() && !self.began_with_burst(stalled_ms);
         let is_overdue = is_batch_full && (has_rhythm || is_poll_due);
-        if stopped_ms < patience_ms {
+        if self.stopped_ms() < patience_ms {
             // Aborted records need no commit.
             let may_be_aborted =
                 self.log.has_aborts && !matches!(self.next, Some(Content::Data(_)));

@@ -354,6 +354,12 @@ impl Trend {
     /// A follower that has not fetched has no `lag`.
     fn of(earlier: EarlierLag, lag: Option<i64>) -> Self {
         match (earlier.records, lag) {
+            // It has turned, but not for long enough to count as stalled.
+            (Some(before), Some(now))
+                if now < before && earlier.lately.is_some_and(|it| it < now) =>
+            {
+                Self::Unknown
+            }
             (Some(before), Some(now)) if now < before => Self::Shrinking(
                 before.saturating_sub(now) as f64 * 1000.0 / earlier.age_ms.max(1000) as f64,
             ),

@@ -47,6 +47,7 @@ impl World {
     fn had_lag(&mut self, records: i64, age_ms: u64) {
         let earlier = EarlierLag {
             records: Some(records),
+            lately: None,
             age_ms,
         };
         self.own
@@ -134,6 +135,9 @@ fn a_lag_is_a_problem_if_it_has_not_shrunk_for_half_a_minute_outside_a_move() {
     world.had_lag(638, 30_000);
     assert!(world.third().state.ends_with("catching up by 20 records/s"));
     assert_eq!(world.causes(), []);
+    let earlier_lags = &mut world.own.get_mut(&1).unwrap().earlier_lags;
+    earlier_lags.get_mut(&3).unwrap().lately = Some(37);
+    assert_eq!(world.third().state, "out of sync for 4 min");
     world.had_lag(38, 29_000);
     assert_eq!(world.causes(), []);
     world.had_lag(38, 30_000);

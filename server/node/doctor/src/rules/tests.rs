@@ -202,6 +202,7 @@ fn a_client_may_want_only_metadata() {
             name: "OUTSIDE".to_owned(),
             advertises_own_loopback: true,
             arrived_from: Some([arrived.to_owned()].into()),
+            lacking_on: [].into(),
         });
         for number in 0..50 {
             broker.sees(number * interval, "monitor", &About::default(), &directed);
@@ -300,6 +301,7 @@ fn a_client_that_asks_once_is_suspected_until_its_host_arrives() {
         name: "OUTSIDE".to_owned(),
         advertises_own_loopback: false,
         arrived_from: Some([client("shop").host].into()),
+        lacking_on: [].into(),
     });
     assert_eq!(broker.suspected(70), []);
 }
@@ -470,4 +472,22 @@ fn one_request_for_a_missing_topic_counts_only_if_its_consumer_never_joins() {
         ..Default::default()
     });
     assert_eq!(broker.causes(20), []);
+}
+
+#[test]
+fn a_listener_that_a_broker_lacks_is_a_problem_once_clients_use_it() {
+    for (arrived, lacking_on, causes) in [
+        (&["10.0.0.7"][..], &[3][..], &[Cause::MissingListener][..]),
+        (&["10.0.0.7"], &[], &[]),
+        (&[], &[3], &[]),
+    ] {
+        let mut broker = Broker::default();
+        broker.state.listeners.push(ListenerState {
+            name: "OUTSIDE".to_owned(),
+            advertises_own_loopback: false,
+            arrived_from: Some(arrived.iter().map(ToString::to_string).collect()),
+            lacking_on: lacking_on.iter().copied().collect(),
+        });
+        assert_eq!(broker.causes(1), causes);
+    }
 }

@@ -95,6 +95,9 @@ pub struct EarlierLag {
     /// `None` if it had not fetched.
     pub records: Option<i64>,
     pub age_ms: u64,
+    /// The lag at the last sample but one, which shows where it is heading now.
+    #[serde(default)]
+    pub lately: Option<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

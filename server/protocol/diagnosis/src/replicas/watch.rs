@@ -78,6 +78,7 @@ impl Watch {
         Some(EarlierLag {
             records,
             age_ms: age_ms(at_ms, now_ms),
+            lately: absence.lags.iter().nth_back(1).and_then(|(_, lag)| *lag),
         })
     }
 }
@@ -104,6 +105,7 @@ mod tests {
         (0..=20).for_each(|step| sample(&mut watch, step * 5, Some(1)));
         let earlier = watch.earlier_lag(&KEY, 1, 102_000).unwrap();
         assert_eq!((earlier.records, earlier.age_ms), (Some(70), 32_000));
+        assert_eq!(earlier.lately, Some(95));
         assert_eq!(watch.earlier_lag(&KEY, 2, 102_000), None);
         assert_eq!(watch.absent_ms(&KEY, 102_000), 102_000);
     }

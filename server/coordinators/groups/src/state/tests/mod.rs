@@ -282,7 +282,7 @@ impl Harness {
     fn replayed(&self) -> GroupShard {
         let mut shard = GroupShard::new(self.config.clone(), self.cluster.clone());
         for (offset, record) in (0..).zip(&self.log) {
-            shard.replay(offset, record.clone(), self.now);
+            shard.load(offset, record.clone(), self.now);
         }
         shard
     }

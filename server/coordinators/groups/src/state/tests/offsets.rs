@@ -28,6 +28,23 @@ fn a_commit_counts_when_it_is_on_disk() {
 }
 
 #[test]
+fn a_new_coordinator_knows_how_the_commits_have_moved() {
+    let mut h = Harness::without_delay();
+    for offset in [10, 20, 30] {
+        h.commit_request(&commit("g", "", -1, offset)).0.unwrap();
+        h.advance(6000);
+    }
+    let report = |h: &Harness| {
+        let committed = &h.shard.group("g").unwrap().offsets()["t"][&0];
+        let commit = (h.shard.commit_samples).report("g", "t", 0, committed, h.now.wall_ms);
+        let earlier = commit.earlier.iter().map(|it| (it.offset, it.age_ms));
+        (Vec::from_iter(earlier), commit.step)
+    };
+    h.restart();
+    assert_eq!(report(&h), (vec![(20, 12_000), (10, 18_000)], 10));
+}
+
+#[test]
 fn commits_are_fenced_as_kafka_does() {
     let mut h = Harness::without_delay();
     let generation = h.stable("g", &["a", "b"]);

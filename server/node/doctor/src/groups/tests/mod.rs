@@ -106,6 +106,28 @@ fn only_a_process_that_returns_polls_too_rarely() {
 }
 
 #[test]
+fn a_commit_after_leaving_is_not_blamed_on_a_member_that_was_killed_before() {
+    let changes = [
+        (0, 1, Joined),
+        (0, 2, Joined),
+        (20, 1, SessionTimeout),
+        (50, 2, Left),
+    ];
+    for (now, changes, cause) in [
+        (20, &changes[..3], Some(GroupCause::RefusedCommits)),
+        (50, &changes[..], None),
+    ] {
+        let mut report = report(now, changes);
+        let refused = What::Refused {
+            api_key: ApiKey::OffsetCommit as i16,
+            code: ResponseError::UnknownMemberId.code(),
+        };
+        report.events.push(event("billing", refused, 0, 0));
+        assert_finds(&report, cause);
+    }
+}
+
+#[test]
 fn two_rolling_deployments_of_many_members_are_healthy_even_if_they_kill() {
     for goes in [Left, SessionTimeout] {
         let mut changes = Vec::from_iter((0..20).map(|member| (0, member, Joined)));

@@ -95,6 +95,18 @@ fn no_healthy_rhythm_gets_a_finding_at_any_time() {
 }
 
 #[test]
+fn a_member_that_has_not_come_to_the_new_leader_has_not_caught_up() {
+    let mut world = sampled(
+        119,
+        |second| if second < 115 { second.min(100) } else { 250 },
+        |second| second.min(100),
+    );
+    assert!(text(world.report()).contains("caught up"));
+    world.cursors.clear();
+    assert!(!text(world.report()).contains("caught up"));
+}
+
+#[test]
 fn a_burst_may_take_until_the_next_poll_is_due() {
     let at = |now| {
         sampled(

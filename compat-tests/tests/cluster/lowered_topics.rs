@@ -140,11 +140,14 @@ fn internal_topics_grow_only_to_the_default_factor_of_their_creation() {
             cluster.set_property(1, DEFAULT, 3).unwrap();
             start(cluster, &[1, 2, 3]);
             let advice = format!("--topic {TRANSACTIONS} --replication-factor 3 --execute");
+            let has = format!("{TRANSACTIONS} has replication factor {factor},");
             eventually(Cluster::PATIENCE, "the warning", || {
                 let log = cluster.node(1).unwrap().log();
-                log.contains(&advice).then_some(())
+                (log.contains(&advice) && log.contains(&has)).then_some(())
             });
-            assert_eq!(ask_for(cluster, TRANSACTIONS), factor);
+            eventually(Cluster::PATIENCE, "Metadata shows the factor", || {
+                (ask_for(cluster, TRANSACTIONS) == factor).then_some(())
+            });
         });
     }
 }

@@ -5,14 +5,14 @@ use std::net::SocketAddr;
 
 use compat_tests::cluster::for_highwater_cluster;
 use compat_tests::raw::{
-    Connection, fetch_partition, fetch_request, list_offsets_request, topic_name,
+    Connection, TxnProducer, fetch_partition, fetch_request, list_offsets_request, topic_name,
 };
 use highwater::{EmbeddedCluster, test_cluster};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{FetchRequest, MetadataRequest};
 
 use super::*;
-use crate::waiting_fetches::{AN_HOUR_MS, LIBRDKAFKA, connect_as, is_unanswered};
+use crate::waiting_fetches::{AN_HOUR_MS, JAVA, LIBRDKAFKA, connect_as, is_unanswered};
 
 /// What a consumer asks about `topic`.
 fn about(topic: &str) -> MetadataRequest {
@@ -78,4 +78,31 @@ fn a_test_cluster_lists_no_former_leader_once_its_call_has_returned() {
     assert!(!lists_it(usual(), stop));
     assert!(!lists_it(usual(), kill));
     assert!(!lists_it(usual().kafka_timing(), kill));
+}
+
+/// librdkafka looks for a group's new coordinator only when one of its connections changes its state.
+#[test]
+fn after_a_restart_a_producer_that_falls_silent_in_its_transaction_is_disconnected() {
+    for_highwater_cluster(&ClusterOptions::new(), |cluster| {
+        let mut any = cluster.connect(1).unwrap();
+        let address = (TxnProducer::coordinator(&mut any, "t").stream().peer_addr()).unwrap();
+        let producer = TxnProducer::start(&mut Connection::open(address).unwrap(), "t");
+        let adding = |software| {
+            let mut connection = connect_as(software, address);
+            connection.call(3, &producer.add_offsets("g")).unwrap();
+            connection
+        };
+        let before = adding(LIBRDKAFKA);
+        let other = (1..=3).find(|id| cluster.address(*id).unwrap() != address);
+        cluster.stop(other.unwrap()).unwrap();
+
+        let (of_java, mut ended) = (adding(JAVA), adding(LIBRDKAFKA));
+        ended.call(3, &producer.end(false)).unwrap();
+        let mut seeking = connect_as(LIBRDKAFKA, address);
+        TxnProducer::coordinator(&mut seeking, "t");
+        for mut silent in [seeking, adding(LIBRDKAFKA)] {
+            assert!(silent.read_frame().unwrap().is_none());
+        }
+        assert!([before, of_java, ended].iter().all(is_unanswered));
+    });
 }

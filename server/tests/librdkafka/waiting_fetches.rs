@@ -21,7 +21,7 @@ use super::*;
 
 pub(crate) const AN_HOUR_MS: i32 = 3_600_000;
 pub(crate) const LIBRDKAFKA: &str = "librdkafka";
-const JAVA: &str = "apache-kafka-java";
+pub(crate) const JAVA: &str = "apache-kafka-java";
 
 /// A connection whose client has named its `software`.
 pub(crate) fn connect_as(software: &str, address: SocketAddr) -> Connection {

@@ -20,6 +20,7 @@ mod holes;
 mod leading;
 mod removals;
 mod reserving;
+mod room;
 
 const ALL: &[BrokerId] = &[B1, B2, B3];
 

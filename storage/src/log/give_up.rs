@@ -19,20 +19,33 @@ use crate::record_batch::{
 /// The size of a batch with a transaction marker.
 const MARKER_BYTES: usize = 78;
 
-/// The producer id of the marker that the damaged `bytes` are, and whether it is a commit. If one flipped bit explains the
-/// damage, the checksum locates it. Otherwise the header has to look like a marker's.
-fn damaged_marker(bytes: &[u8]) -> Option<(i64, bool)> {
+/// The marker that damaged bytes seem to have been.
+#[derive(Clone, Copy)]
+struct DamagedMarker {
+    producer_id: i64,
+    is_commit: bool,
+    /// One flipped bit explains the damage, and the checksum has located it.
+    is_certain: bool,
+}
+
+/// `None` unless the damaged `bytes` have the size and the header of a marker.
+fn damaged_marker(bytes: &[u8]) -> Option<DamagedMarker> {
     let damaged: [u8; MARKER_BYTES] = bytes.try_into().ok()?;
     let mut flipped = (0..8 * MARKER_BYTES).map(|bit| {
         let mut batch = damaged;
         batch[bit / 8] ^= 1 << (bit % 8);
         batch
     });
-    let batch = flipped.find(|it| verify_crc(it).is_ok()).unwrap_or(damaged);
+    let sound = flipped.find(|it| verify_crc(it).is_ok());
+    let batch = sound.unwrap_or(damaged);
     let header = BatchHeader::read(batch.first_chunk()?);
     let is_abort = read_marker(&batch).is_ok_and(|it| it.is_some_and(|it| !it.is_commit));
     (header.is_control() && header.has_producer_id() && header.base_sequence == NO_SEQUENCE)
-        .then_some((header.producer_id, !is_abort))
+        .then_some(DamagedMarker {
+            producer_id: header.producer_id,
+            is_commit: !is_abort,
+            is_certain: sound.is_some(),
+        })
 }
 
 impl Log {
@@ -74,15 +87,15 @@ impl Log {
         Ok(is_given_up)
     }
 
-    /// The markers that the damaged `offsets` had, by offset. `first` is the producer id and the outcome of the first
-    /// batch, if that is still recognisable as a marker.
+    /// The markers that the damaged `offsets` had, by offset. `first` is the first batch, if that is still recognisable
+    /// as a marker.
     ///
     /// The transaction index has the aborts. Any other transaction that is open before the damage was committed there,
     /// unless it goes on behind it. It needs no marker if its producer's next one is a commit too.
     fn lost_markers(
         &self,
         offsets: &Range<i64>,
-        first: Option<(i64, bool)>,
+        first: Option<DamagedMarker>,
     ) -> Result<BTreeMap<i64, RecordBatchBuilder>, StorageError> {
         // First, so that a transaction that ends meanwhile is known to go on.
         let live = self.writer.lock().producer_views();
@@ -96,7 +109,10 @@ impl Log {
             let epoch = producer.map_or(0, |it| it.producer_epoch);
             RecordBatchBuilder::end_transaction(marker, producer_id, epoch, -1)
         };
-        undecided.retain(|id| first.is_none_or(|(producer_id, _)| *id != producer_id));
+        // The producer id may be what is damaged, and a commit must not be made up for it.
+        let first = first
+            .filter(|it| it.is_certain || !it.is_commit || undecided.contains(&it.producer_id));
+        undecided.retain(|id| first.is_none_or(|it| *id != it.producer_id));
         let mut markers = BTreeMap::new();
         let (aborted, _) = find_aborted(&self.segments.load(), offsets.clone(), usize::MAX)?;
         for txn in aborted {
@@ -107,8 +123,9 @@ impl Log {
                 markers.insert(txn.last_offset, marker(txn.producer_id, false));
             }
         }
-        if let Some((producer_id, is_commit)) = first {
-            (markers.entry(offsets.start)).or_insert_with(|| marker(producer_id, is_commit));
+        if let Some(first) = first {
+            (markers.entry(offsets.start))
+                .or_insert_with(|| marker(first.producer_id, first.is_commit));
         }
         for producer in &live {
             if producer

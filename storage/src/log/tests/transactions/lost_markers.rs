@@ -418,3 +418,21 @@ fn a_commit_that_a_start_has_skipped_is_not_undone_by_a_later_abort() {
         assert_eq!(committed(&log), [0], "{restarts} {is_given_up}");
     }
 }
+
+#[test]
+fn a_commit_whose_producer_id_is_garbled_can_be_given_up() {
+    let fixture = Fixture::new(LogConfig::default());
+    let log = fixture.open();
+    write(&log, (7, 0), 0, 0, TxnCheck::None).unwrap();
+    let producer_id_at = log.size_in_bytes() as usize + 43;
+    end(&log, (7, 0), COMMIT, 1).unwrap();
+    write(&log, (7, 0), 1, 0, TxnCheck::None).unwrap();
+    end(&log, (7, 0), ABORT, 1).unwrap();
+    log.close().unwrap();
+    for at in [producer_id_at + 5, producer_id_at + 6] {
+        flip(&files(&fixture.dir(), ".log")[0], at);
+    }
+    let log = fixture.open();
+    assert!(log.give_up(&(1..2), NOW_MS).unwrap());
+    assert_eq!(committed(&log), [0]);
+}

@@ -139,6 +139,7 @@ fn an_isolated_leader_serves_what_is_committed_and_sends_its_clients_away() {
             assert_eq!(at_end.error_code, code::NONE);
             eventually(Cluster::PATIENCE, what, || {
                 assert!(!fetch(&mut reading, TOPIC, 0).records.unwrap().is_empty());
+                reading.call(9, &MetadataRequest::default()).unwrap();
                 (!call(&mut connection)).then_some(())
             });
         };
@@ -149,6 +150,9 @@ fn an_isolated_leader_serves_what_is_committed_and_sends_its_clients_away() {
         is_closed("a client that asks for the leader", &|it| {
             it.call(9, &MetadataRequest::default()).is_ok()
         });
+
+        let mut idle = answer(1).1;
+        assert!(idle.read_frame().unwrap().is_none());
 
         let view = cluster
             .wait_for_partition_via(&[2, 3], TOPIC, 0, "another leader", |view| view.leader > 1);
@@ -180,6 +184,24 @@ fn an_isolated_leader_closes_the_connection_of_a_producer_however_its_requests_a
                 let mut replies = (0..*at_once).map(|_| connection.read_frame().unwrap());
                 replies.any(|reply| reply.is_none()).then_some(())
             });
+        }
+    });
+}
+
+#[test]
+fn an_isolated_broker_drops_no_write_to_a_partition_with_one_replica() {
+    for_highwater_cluster(&options(), |cluster| {
+        let mut sent_away = start(cluster);
+        cluster.create_topic("solo", &[&[1]], &[]);
+        let network = cluster.network().unwrap();
+        network.partition(&[1], &[2, 3, CONTROLLER]);
+        let find = FindCoordinatorRequest::default().with_key(s("g"));
+        eventually(Cluster::PATIENCE, "clients are sent away", || {
+            sent_away.call(3, &find).err()
+        });
+        let mut connection = cluster.connect(1).unwrap();
+        for offset in 0..3 {
+            assert_eq!(produce_all(&mut connection, "solo", "kept"), offset);
         }
     });
 }

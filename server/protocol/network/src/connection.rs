@@ -217,7 +217,10 @@ impl Connection {
                 return Ok(self.poll_idle(cx));
             }
             if self.poll_read(cx)?.is_pending() {
-                return Ok(self.poll_idle(cx));
+                if !self.is_sent_away_idle() {
+                    return Ok(self.poll_idle(cx));
+                }
+                self.close(CloseReason::FailedWithoutResponse);
             }
         }
     }

@@ -295,8 +295,8 @@ impl NetworkSettings {
         self.0.memory.responses.set(response_bytes.into());
     }
 
-    /// While this is on, a client's connection is closed at its next request, or at once if it waits for a response.
-    /// Connections that [are served](crate::Session::set_served) may go on writing and fetching.
+    /// While this is on, clients' connections are closed. Those that [are served](crate::Session::set_served) may go
+    /// on writing, fetching and asking for Metadata.
     pub fn send_clients_away(&self, is_on: bool) {
         self.0.sends_clients_away.store(is_on, Ordering::Release);
         if is_on {

@@ -58,7 +58,9 @@ pub struct Session {
     /// Whether its latest Fetch was a follower's.
     is_follower: AtomicBool,
     fetches: Fetches,
+    /// Neither is set before the first write or fetch.
     is_served: AtomicBool,
+    is_in_vain: AtomicBool,
     /// 0 is none.
     silence_limit_ms: AtomicU64,
     fetch_state: OnceLock<Box<dyn Any + Send + Sync>>,
@@ -82,6 +84,7 @@ impl Session {
             is_follower: AtomicBool::new(false),
             fetches: Fetches::default(),
             is_served: AtomicBool::new(false),
+            is_in_vain: AtomicBool::new(false),
             silence_limit_ms: AtomicU64::new(0),
             fetch_state: OnceLock::new(),
             group: AtomicU64::new(0),
@@ -167,6 +170,11 @@ impl Session {
     #[inline]
     pub fn set_served(&self, is_served: bool) {
         self.is_served.store(is_served, Relaxed);
+        self.is_in_vain.store(!is_served, Relaxed);
+    }
+
+    pub(crate) fn is_in_vain(&self) -> bool {
+        self.is_in_vain.load(Relaxed)
     }
 
     pub(crate) fn is_served(&self) -> bool {

@@ -17,6 +17,7 @@ const GRACE: Duration = Duration::from_secs(4);
 
 impl Connection {
     /// Ends the connection if its client is sent away while it waits for a response. A running handler may finish.
+    #[inline]
     pub(super) fn send_away_if_waiting(&mut self) {
         if self.open.sends_clients_away()
             && self.running.is_none()
@@ -24,6 +25,18 @@ impl Connection {
         {
             self.close_without_response(CloseReason::FailedWithoutResponse);
         }
+    }
+
+    /// Whether the connection ends although its socket has nothing to read: some clients ask for Metadata over one that
+    /// is idle otherwise. A new connection has yet to say whose it is.
+    #[inline]
+    pub(super) fn is_sent_away_idle(&self) -> bool {
+        self.open.sends_clients_away()
+            && self.queue.is_empty()
+            && self.frames.is_empty()
+            && self.open.age() >= GRACE
+            && !self.is_spared(ApiKey::Metadata as i16)
+            && !(self.ctx.metrics.census()).may_give_up(self.ctx.connection_id)
     }
 
     /// Whether the connection ends in place of handling the request in front.
@@ -38,12 +51,14 @@ impl Connection {
         let is_node =
             ctx.listener.kind == ListenerKind::Controller || is_broker(ctx.client_id.as_deref());
         let is_opening = self.opening.is_some() || api_key == ApiKey::ApiVersions as i16;
-        let moves_records = is_fetch(api_key) || api_key == ApiKey::Produce as i16;
+        let is_for_records = is_fetch(api_key) || api_key == ApiKey::Metadata as i16;
         is_node
             || is_opening
             // The doctor asks with it.
             || api_key == ApiKey::DescribeCluster as i16
-            || (moves_records && ctx.session.is_served())
+            // With `acks=0` the client would not notice that its first write was dropped.
+            || (api_key == ApiKey::Produce as i16 && !ctx.session.is_in_vain())
+            || (is_for_records && ctx.session.is_served())
             || (self.open.age() < GRACE && ctx.metrics.census().may_give_up(ctx.connection_id))
     }
 }

@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 
 use compat_tests::cluster::for_highwater_cluster;
 use compat_tests::raw::{
-    Connection, TxnProducer, fetch_partition, fetch_request, list_offsets_request, topic_name,
+    Connection, TxnProducer, fetch_partition, fetch_request, list_offsets_request, s, topic_name,
 };
 use highwater::{EmbeddedCluster, test_cluster};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{FetchRequest, MetadataRequest};
+use kafka_protocol::messages::{ApiVersionsRequest, FetchRequest, MetadataRequest};
 
 use super::*;
 use crate::waiting_fetches::{AN_HOUR_MS, JAVA, LIBRDKAFKA, connect_as, is_unanswered};
@@ -97,12 +97,18 @@ fn after_a_restart_a_producer_that_falls_silent_in_its_transaction_is_disconnect
         cluster.stop(other.unwrap()).unwrap();
 
         let (of_java, mut ended) = (adding(JAVA), adding(LIBRDKAFKA));
+        let mut of_older = Connection::open(address).unwrap();
+        let older = ApiVersionsRequest::default()
+            .with_client_software_name(s("confluent-kafka-python"))
+            .with_client_software_version(s("2.10.0-rdkafka-2.9.1"));
+        of_older.call(3, &older).unwrap();
+        of_older.call(3, &producer.add_offsets("g")).unwrap();
         ended.call(3, &producer.end(false)).unwrap();
         let mut seeking = connect_as(LIBRDKAFKA, address);
         TxnProducer::coordinator(&mut seeking, "t");
         for mut silent in [seeking, adding(LIBRDKAFKA)] {
             assert!(silent.read_frame().unwrap().is_none());
         }
-        assert!([before, of_java, ended].iter().all(is_unanswered));
+        assert!([before, of_java, of_older, ended].iter().all(is_unanswered));
     });
 }

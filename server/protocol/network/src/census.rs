@@ -129,6 +129,15 @@ impl Census {
         })
     }
 
+    /// The major and minor version of the client's librdkafka, if it can be told.
+    pub(crate) fn librdkafka_version(&self, connection_id: u64) -> Option<(u32, u32)> {
+        // Bindings put their own version first.
+        let software = self.software_of(connection_id)?;
+        let mut numbers = software[1].rsplit("rdkafka-").next()?.split('.');
+        let mut number = || numbers.next()?.trim_start_matches('v').parse().ok();
+        number().zip(number())
+    }
+
     /// Whether the client may be a command that exits when it loses its last connection: `kcat`, or one of our own.
     pub(crate) fn may_give_up(&self, connection_id: u64) -> bool {
         self.is_librdkafka(connection_id)

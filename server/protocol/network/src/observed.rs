@@ -81,6 +81,12 @@ impl RequestContext {
         self.metrics.census().is_librdkafka(self.connection_id)
     }
 
+    /// Whether the client is librdkafka, and not known to be older than this major and minor `version`.
+    pub fn is_librdkafka_from(&self, version: (u32, u32)) -> bool {
+        let own = self.metrics.census().librdkafka_version(self.connection_id);
+        self.is_librdkafka() && own.is_none_or(|own| own >= version)
+    }
+
     /// `None` until the first request after the handshakes.
     pub fn history(&self) -> Option<History> {
         let milestones = &self.session.milestones;

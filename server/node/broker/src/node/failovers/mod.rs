@@ -34,6 +34,8 @@ use self::rules::{Asker, REMEMBERED};
 
 /// The version of Metadata that librdkafka sends since it removes brokers.
 const REMOVES_BROKERS_FROM: i16 = 13;
+/// That version of librdkafka itself.
+const REMOVES_BROKERS_SINCE: (u32, u32) = (2, 10);
 /// For how long librdkafka remembers a group's coordinator.
 const COORDINATOR_CACHED: Duration = Duration::from_secs(15 * 60);
 /// Within this time, a producer has found the successor of its transactions' coordinator.
@@ -152,7 +154,7 @@ impl Failovers {
         let restarted_at = *self.restarted_at.lock();
         if restarted_at.is_some_and(|at| clock::now() <= at + within)
             && !self.timing.is_kafkas()
-            && ctx.is_librdkafka()
+            && ctx.is_librdkafka_from(REMOVES_BROKERS_SINCE)
         {
             ctx.session.limit_silence(COORDINATOR_AWAITED_MS);
         }

@@ -314,11 +314,17 @@ impl<'a> Lag<'a> {
     /// them all, and the earlier rhythm does not tell how long that takes.
     fn began_with_burst(&self, stalled_ms: u64) -> bool {
         let before = self.commits.rise(stalled_ms, stalled_ms);
-        let around = self.ends.rise(stalled_ms / 2, stalled_ms);
-        let since = 2.0 * self.ends.rise(0, stalled_ms / 2);
+        let lately = self.ends.rise(0, stalled_ms / 2);
+        // A broker that has started since has no samples of that time.
+        let unchanged_ms = self.commit.map_or(0, |commit| commit.unchanged_ms);
+        let around = if self.ends.reaches_back(unchanged_ms) {
+            self.ends.rise(stalled_ms / 2, stalled_ms)
+        } else {
+            self.waiting() as f64 - lately
+        };
         self.commits
             .reaches_back(stalled_ms.saturating_add(SETTLE_MS))
-            && around > 2.0 * before.max(since)
+            && around > 2.0 * before.max(2.0 * lately)
     }
 
     fn lasting_repetition(&self) -> Option<Repetition> {

@@ -117,6 +117,9 @@ fn a_burst_may_take_until_the_next_poll_is_due() {
     };
     for now in [135, 160, 200] {
         at(now).assert_tells(&[]);
+        let mut restarted = at(now);
+        restarted.log.ends.retain(|sample| sample.offset > 500);
+        restarted.assert_tells(&[]);
     }
     at(420).assert_tells(&[(StuckAtOffset, Note)]);
 }

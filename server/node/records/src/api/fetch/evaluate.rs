@@ -40,6 +40,8 @@ pub(super) struct Reader {
     pub leader_only: bool,
     /// Whether the reader is a tool that inspects this very replica, in sync or not.
     pub is_debugging: bool,
+    /// Whether a consumer's fetch leaves notes, moves cursors and counts when it is refused. A node's own does not.
+    pub is_observed: bool,
     /// The consumer's rack; empty when it names none.
     pub rack: StrBytes,
 }
@@ -380,9 +382,11 @@ fn read(
         }
     };
     read.map_err(|error| {
-        let topic_partition = partition.topic_partition();
-        part.refusals
-            .on_partition_error(&error, topic_partition, reader, clock::now_ms());
+        if reader.is_observed {
+            let topic_partition = partition.topic_partition();
+            part.refusals
+                .on_partition_error(&error, topic_partition, reader, clock::now_ms());
+        }
         ReadFailure {
             error: error.error_code(),
             ends_wait: true,

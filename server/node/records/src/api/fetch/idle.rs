@@ -51,6 +51,7 @@ impl Fetch {
             isolation,
             leader_only,
             is_debugging,
+            is_observed: _,
             rack,
         } = &self.reader;
         let client = (self.ctx.session.principal(), self.ctx.peer.ip());

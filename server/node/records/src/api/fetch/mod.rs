@@ -106,7 +106,6 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
         limits: limits(part, &request),
         next_epoch: epoch_after(request.session_epoch),
         has_idle: false,
-        is_observed: !transport::is_unobserved(&request),
         max_wait_ms: request.max_wait_ms,
         deadline: deadline_after(request.max_wait_ms),
     };
@@ -134,7 +133,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     if !park && !evaluation.is_cold() {
         return Reply::Ready(fetch.answer(context, evaluation));
     }
-    if fetch.reader.follower.is_none() && fetch.is_observed {
+    if fetch.reader.follower.is_none() && fetch.reader.is_observed {
         fetch.move_cursors(&evaluation, Stage::Parked, now_ms);
     }
     if park {
@@ -203,8 +202,6 @@ struct Fetch {
     reader: Reader,
     denials: Denials,
     limits: Limits,
-    /// Whether a consumer's fetch leaves notes and moves cursors.
-    is_observed: bool,
     max_wait_ms: i32,
     deadline: Instant,
     /// Whether the rules of [`highwater_network::EarlyAnswers`] apply.
@@ -375,7 +372,7 @@ impl Fetch {
             self.ctx.session.early_answers().on_records_returned(named);
         }
         let now_ms = clock::now_ms();
-        if !from_follower && self.is_observed {
+        if !from_follower && self.reader.is_observed {
             self.move_cursors(&evaluation, Stage::Answered, now_ms);
             self.take_notes(&evaluation);
         }
@@ -421,6 +418,7 @@ fn reader(request: &FetchRequest, version: i16) -> Reader {
         isolation: isolation(replica_id, is_of_broker, request.isolation_level),
         leader_only: version < RACK_ID_FROM,
         is_debugging: replica_id == DEBUGGING_CONSUMER,
+        is_observed: !transport::is_unobserved(request),
         rack: request.rack_id.clone(),
     }
 }

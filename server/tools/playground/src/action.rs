@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::plan::{BROKERS, CONTROLLER};
+use crate::view::{Process, View};
 
 /// The maximum number of records per request, and (below) per second.
 const MAX_COUNT: u32 = 500;
@@ -109,13 +110,25 @@ pub(crate) enum Action {
     Lesson {
         name: String,
     },
-    /// Runs the lesson's next step, or retries the step that failed.
+    /// Runs the lesson's next step.
     Next,
     /// Leaves the lesson, and undoes its faults and settings.
     Leave,
 }
 
 impl Action {
+    /// Whether the action would fail only because its result is there already. A lesson's step then skips it.
+    pub(crate) fn is_in_effect(&self, view: &View, process: impl Fn(i32) -> Process) -> bool {
+        match self {
+            Action::Kill { broker } => process(*broker) == Process::Down,
+            Action::Start { broker } => process(*broker) != Process::Down,
+            Action::Elect => view
+                .decided()
+                .is_some_and(|decided| decided.leader == decided.replicas.first().copied()),
+            _ => false,
+        }
+    }
+
     /// Checks the ids and ranges, which deserializing does not.
     ///
     /// # Errors
@@ -175,11 +188,25 @@ impl Action {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::view::tests::{elect, healthy};
 
     fn read(json: &str) -> Result<Action, String> {
         let action: Action = serde_json::from_str(json).map_err(|error| error.to_string())?;
         action.check()?;
         Ok(action)
+    }
+
+    #[test]
+    fn what_the_user_has_done_already_is_in_effect() {
+        let mut view = healthy([0, 0, 0], 0);
+        let (kill, start) = (Action::Kill { broker: 1 }, Action::Start { broker: 1 });
+        for (process, is_down) in [(Process::Down, true), (Process::Frozen, false)] {
+            assert_eq!(kill.is_in_effect(&view, |_| process), is_down);
+            assert_eq!(start.is_in_effect(&view, |_| process), !is_down);
+        }
+        assert!(Action::Elect.is_in_effect(&view, |_| Process::Running));
+        elect(&mut view, 0, Some(2), 1, &[1, 2, 3]);
+        assert!(!Action::Elect.is_in_effect(&view, |_| Process::Running));
     }
 
     #[test]

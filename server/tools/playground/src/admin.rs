@@ -8,11 +8,8 @@ use highwater_wire::client::Client;
 use highwater_wire::client::requests::{self, ElectionType, NewTopic};
 use highwater_wire::kafka_names::error_label;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::BrokerId;
 use kafka_protocol::protocol::StrBytes;
 use tokio::time::timeout;
-
-use crate::view::Belief;
 
 /// How long the controller may take.
 const TIMEOUT_MS: i32 = 8000;
@@ -102,29 +99,4 @@ pub(crate) async fn elect_preferred(client: &Client, topic: &str) -> Result<(), 
         Some(result) => check(result.error_code, result.error_message.as_ref()),
         None => Ok(()),
     }
-}
-
-/// The partition's state in one broker's metadata, which may be stale; `None` if the broker does not know the topic.
-pub(crate) async fn belief(client: &Client, topic: &str) -> Result<Option<Belief>, String> {
-    let request = requests::metadata(Some(&[topic]));
-    let response = client
-        .call(&request)
-        .await
-        .map_err(|error| error.to_string())?;
-    let mut topics = response.topics.iter();
-    let partition = topics.find_map(|topic| topic.partitions.first());
-    let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect();
-    Ok(partition.map(|partition| Belief {
-        leader: (partition.leader_id.0 >= 0).then_some(partition.leader_id.0),
-        leader_epoch: partition.leader_epoch,
-        isr: ids(&partition.isr_nodes),
-        replicas: ids(&partition.replica_nodes),
-    }))
-}
-
-/// The number of brokers in the Metadata response, which omits fenced brokers.
-pub(crate) async fn active_brokers(client: &Client) -> Result<usize, String> {
-    let request = requests::metadata(Some(&[]));
-    let response = within(client.call(&request)).await?;
-    Ok(response.brokers.len())
 }

@@ -11,11 +11,10 @@ use tokio::time::interval;
 use crate::action::Action;
 use crate::admin;
 use crate::consumer::{self, Answer};
-use crate::guide::STEP_TIMEOUT;
-use crate::lessons::Stage;
-use crate::narrator::{Event, Kind, set};
+use crate::fate::Place;
+use crate::narrator::{Event, Kind};
 use crate::plan::{self, BROKERS, CONTROLLER, NODES};
-use crate::producer::{self, Outcome, Produced};
+use crate::producer::{self, Outcome};
 use crate::view::Process;
 use crate::world::{LAG_MS, World};
 
@@ -25,6 +24,8 @@ const SLOW_BYTES_PER_SECOND: u32 = 200;
 const MAX_ON_THEIR_WAY: usize = 64;
 /// Long enough to see a follower's append before its next fetch reaches the leader.
 const FETCH_DELAY: Duration = Duration::from_secs(5);
+/// How long a follower may take to catch up over such a link, which includes a new connection.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(45);
 
 impl World {
     /// Performs one action. Preparing a lesson and running a step continue in the background after this returns.
@@ -37,7 +38,10 @@ impl World {
             Action::Lesson { name } => self.begin_lesson(&name),
             Action::Next => self.begin_step(),
             Action::Leave => self.leave_lesson().await,
-            action => Box::pin(self.do_now(action)).await,
+            action => {
+                let _admitted = self.admit_by_hand()?;
+                Box::pin(self.do_now(action)).await
+            }
         }
     }
 
@@ -138,30 +142,26 @@ impl World {
                 Ok(())
             }
             Action::MinIsr { value } => {
-                let topic = self.topic()?;
-                let text = value.to_string();
-                admin::set_config(self.any_client()?, &topic, "min.insync.replicas", &text).await?;
-                self.say(format!("min.insync.replicas is {value}."));
-                self.state.lock().min_isr = value;
-                Ok(())
+                self.configure("min.insync.replicas", value.to_string())
+                    .await
             }
             Action::Unclean { on } => {
-                let topic = self.topic()?;
-                let (key, text) = ("unclean.leader.election.enable", on.to_string());
-                admin::set_config(self.any_client()?, &topic, key, &text).await?;
-                self.say(format!("{key} is {on}."));
-                self.state.lock().unclean = on;
-                Ok(())
+                self.configure("unclean.leader.election.enable", on.to_string())
+                    .await
             }
             Action::Elect => {
                 let topic = self.topic()?;
                 self.say("A preferred leader election is requested.".to_owned());
-                admin::elect_preferred(self.any_client()?, &topic).await
+                admin::elect_preferred(&self.any_client()?, &topic).await
             }
             Action::Lesson { .. } | Action::Next | Action::Leave => {
                 Err("a step of a guided script cannot start, advance or leave a script".to_owned())
             }
         }
+    }
+
+    async fn configure(&self, key: &str, value: String) -> Result<(), String> {
+        admin::set_config(&self.any_client()?, &self.topic()?, key, &value).await
     }
 
     fn set_cut_off(&self, broker: i32, is_cut: bool) {
@@ -211,31 +211,29 @@ impl World {
         let network = &self.cluster.network;
         network.change(|links| links.set_delay((follower, leader), FETCH_DELAY));
         self.set_cut(leader, follower, false);
+        let run = self.state.lock().runs;
         let is_over = || {
             let state = self.state.lock();
             let end = |id| state.view.broker(id).and_then(|it| it.log_end_offset);
-            let stage = state.lesson.as_ref().map(|progress| &progress.stage);
-            let is_left = !matches!(stage, Some(Stage::Running(_)));
+            let is_left = state.runs != run;
             is_left || end(follower).is_some() && end(follower) == end(leader)
         };
-        let caught_up = self.until(STEP_TIMEOUT, is_over).await;
+        let caught_up = self.until(CATCH_UP_TIMEOUT, is_over).await;
         if caught_up.is_ok() {
             self.set_cut(follower, leader, true);
         }
         network.change(|links| links.set_delay((follower, leader), Duration::ZERO));
-        caught_up.map_err(|()| format!("broker {follower} at the leader's LEO"))
+        caught_up.map_err(|()| format!("broker {follower} has not caught up with the leader"))
     }
 
     pub(crate) fn set_rate(&self, per_second: u32) {
         self.rate.send_replace(per_second);
     }
 
-    /// Produces `count` records in one request, and records the outcome for the page.
+    /// Produces `count` records in one request, which the page shows from its sending on.
     async fn produce(&self, count: u32, acks: i16, to: Option<i32>, prefix: Option<&str>) {
-        let (topic, number, first, isr, broker) = {
+        let (topic, number, values, broker) = {
             let mut state = self.state.lock();
-            let number = state.produced_in_all;
-            state.produced_in_all += 1;
             // Values with a prefix of their own count from 0, in the order of the records.
             let first = if prefix.is_some() {
                 0
@@ -245,37 +243,38 @@ impl World {
             if prefix.is_none() {
                 state.values_made += u64::from(count);
             }
+            let prefix = prefix.unwrap_or("m");
+            let values: Vec<String> = (first..first + u64::from(count))
+                .map(|value| format!("{prefix}{value}"))
+                .collect();
             let is_running = |id: &i32| self.process(*id) == Process::Running;
             let leader = state.view.decided().and_then(|decided| decided.leader);
-            let leader = leader.or_else(|| BROKERS.into_iter().find(is_running));
-            let isr = state.view.isr().len();
-            (state.topic.clone(), number, first, isr, to.or(leader))
+            let broker = to
+                .or(leader)
+                .or_else(|| BROKERS.into_iter().find(is_running));
+            let number = state.on_sending(&values, broker, acks);
+            (state.topic.clone(), number, values, broker)
         };
-        let prefix = prefix.unwrap_or("m");
-        let values: Vec<String> = (first..first + u64::from(count))
-            .map(|value| format!("{prefix}{value}"))
-            .collect();
-        let client = broker.and_then(|id| Some((id, self.clients.get(&id)?)));
-        let outcome = match client {
-            Some((id, client)) => {
-                let port = self.plan.client_port(id);
-                producer::produce(client, port, &topic, acks, &values).await
-            }
-            None => Outcome::Failed("no broker is available".to_owned()),
+        let Some((id, client)) = broker.and_then(|id| Some((id, self.clients.get(&id)?))) else {
+            let outcome = Outcome::Failed("no broker is available".to_owned());
+            return self.on_outcome(number, outcome, None);
         };
-        let produced = Produced {
-            number,
-            first: values.first().cloned().unwrap_or_default(),
-            count: values.len(),
-            broker,
-            acks,
-            outcome,
-            isr,
+        let port = self.plan.client_port(id);
+        let outcome = producer::produce(client, port, &topic, acks, &values).await;
+        let place = match outcome {
+            Outcome::Acknowledged(offset) => self.place(id, &topic, offset),
+            _ => None,
         };
-        if let Outcome::Refused(error) = &produced.outcome {
-            self.add_event(self.refusal(&produced, error));
-        }
-        self.on_produced(produced);
+        self.on_outcome(number, outcome, place);
+    }
+
+    /// The place of the record that a running broker has at `offset`.
+    fn place(&self, broker: i32, topic: &str, offset: i64) -> Option<Place> {
+        let log = self.cluster.log_of(broker, topic, 0)?;
+        Some(Place {
+            offset,
+            leader_epoch: log.epoch_for_offset(offset)?.0,
+        })
     }
 
     /// The leader and its epoch.
@@ -322,35 +321,6 @@ impl World {
         };
         self.add_event(Event::new(kind, format!("{request}: {answer}."), ""));
         self.state.lock().answer = Some(answer);
-    }
-
-    fn refusal(&self, produced: &Produced, error: &str) -> Event {
-        let state = self.state.lock();
-        let broker = produced.broker.map_or_else(|| "nobody".to_owned(), name);
-        let acks = producer::acks_name(produced.acks);
-        let text = format!(
-            "Produce with acks={acks} to {broker}: {error}. ISR {}, min.insync.replicas {}.",
-            set(state.view.isr()),
-            state.min_isr
-        );
-        let rule = match error {
-            "NOT_ENOUGH_REPLICAS" => {
-                "acks=all is refused before anything is written while the ISR is smaller than min.insync.replicas."
-            }
-            "NOT_ENOUGH_REPLICAS_AFTER_APPEND" => {
-                "The ISR shrank below min.insync.replicas after the record was written, so it has fewer copies than \
-                 required."
-            }
-            "NOT_LEADER_OR_FOLLOWER" => {
-                "Only the leader accepts writes. Here a leader that hears neither the controller nor its followers \
-                 refuses them too; in Apache Kafka it accepts them until it hears of the next leader."
-            }
-            "REQUEST_TIMED_OUT" => {
-                "The record is written on the leader, and an in-sync replica did not fetch it in time: the outcome is not known."
-            }
-            _ => "",
-        };
-        Event::new(Kind::Refused, text, rule)
     }
 
     /// Runs the background producer at the configured rate, with one record per request.

@@ -1,10 +1,10 @@
 //! The playground: a test cluster of three real brokers and a controller, and a page on which replication can be
 //! watched, broken and repaired.
 //!
-//! Nothing is simulated. The `observer` asks the brokers and reads their logs on disk, which gives a `view`. The
-//! `narrator` explains what has changed, from the views, the controller's decisions and the nodes' log lines. The `world`
-//! holds all of that for the `site`, which streams it to the page. A person or one of the `lessons` sends an `action`, and
-//! the `director` carries it out. The `guide` leads through a lesson.
+//! Nothing is simulated. The `observer` reads the brokers' state and their logs on disk, which gives a `view`. The
+//! `narrator` explains what has changed, from the views, the controller's decisions and the nodes' log lines, and `fate`
+//! follows each record. The `world` holds all of that for the `site`, which streams it to the page. A person or one of
+//! the `lessons` sends an `action`, and the `director` carries it out. The `guide` leads through a lesson.
 //!
 //! The caller owns the process: its arguments, signals, logging and output.
 
@@ -13,6 +13,7 @@ mod admin;
 mod browser;
 mod consumer;
 mod director;
+mod fate;
 mod guide;
 mod lessons;
 mod log_tail;

@@ -116,23 +116,6 @@ fn base_offset(segment: &Path) -> Option<i64> {
     segment.file_stem()?.to_str()?.parse().ok()
 }
 
-/// A log's leader epochs and their start offsets, from `leader-epoch-checkpoint`. Empty if the file cannot be read.
-pub(crate) fn epochs(dir: &Path) -> Vec<(i32, i64)> {
-    let text = std::fs::read_to_string(dir.join("leader-epoch-checkpoint")).unwrap_or_default();
-    parse_epochs(&text)
-}
-
-fn parse_epochs(checkpoint: &str) -> Vec<(i32, i64)> {
-    // The first two lines are the format version and the number of entries.
-    let lines = checkpoint.lines().skip(2);
-    lines
-        .filter_map(|line| {
-            let (epoch, start) = line.trim_end().split_once(' ')?;
-            Some((epoch.parse().ok()?, start.parse().ok()?))
-        })
-        .collect()
-}
-
 #[cfg(test)]
 mod tests {
     use highwater_storage::record_batch::RecordBatchBuilder;
@@ -187,11 +170,5 @@ mod tests {
         tail.take(&Bytes::from(many.concat()));
         assert_eq!(tail.records().len(), TAIL_RECORDS);
         assert_eq!(tail.records()[TAIL_RECORDS - 1].offset, 39);
-    }
-
-    #[test]
-    fn epochs_are_read_from_kafkas_file() {
-        assert_eq!(parse_epochs("0\n2\n0 0\n4 17\t \t\n"), [(0, 0), (4, 17)]);
-        assert_eq!(parse_epochs(""), []);
     }
 }

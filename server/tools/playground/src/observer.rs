@@ -1,25 +1,26 @@
-//! Polls the cluster while a page or a lesson needs it. Asks each broker on its client port for its metadata and
-//! offsets, and reads the broker's log from disk.
+//! Looks at the cluster while a page or a lesson needs it. Reads each broker's metadata and offsets from its memory,
+//! and its records from disk.
+//!
+//! It sends no requests. A broker would make them wait, refuse them or close their connection, and the page would show
+//! that as something that has happened to the partition.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use highwater_peer::offsets;
-use highwater_wire::client::requests::FETCH_BY_NAME;
-use tokio::time::{sleep, timeout};
+use highwater_replication::cluster::PartitionImage;
+use highwater_storage::BrokerId;
+use tokio::time::sleep;
 
 use crate::plan::{BROKERS, CONTROLLER};
-use crate::view::{BrokerView, Process, View};
+use crate::view::{Belief, BrokerView, View};
 use crate::world::World;
-use crate::{admin, log_tail, narrator};
+use crate::{fate, narrator};
 
-/// How often the cluster is polled.
+/// How often the cluster is looked at.
 const INTERVAL: Duration = Duration::from_millis(200);
-/// A broker that takes longer than this to respond is shown as not responding.
-const TIMEOUT: Duration = Duration::from_millis(800);
 
-/// Polls the cluster in a loop, and pauses while nothing needs its views.
+/// Looks at the cluster in a loop, and pauses while nothing needs its views.
 pub(crate) async fn observe(world: Arc<World>) {
     loop {
         if !world.is_watched() {
@@ -30,7 +31,7 @@ pub(crate) async fn observe(world: Arc<World>) {
     }
 }
 
-/// Polls the brokers once, updates the view, and narrates what has changed.
+/// Looks at the brokers once, updates the view, and narrates what has changed.
 async fn look(world: &Arc<World>) {
     let topic = world.state.lock().topic.clone();
     if topic.is_empty() {
@@ -38,56 +39,41 @@ async fn look(world: &Arc<World>) {
     }
     let brokers = join_all(BROKERS.map(|id| broker(world, id, &topic))).await;
     let eligible = world.cluster.image().ok().and_then(|image| {
-        let eligible = &image.partition(&topic, 0)?.eligible_leader_replicas;
-        Some(eligible.iter().map(|id| id.0).collect())
+        let partition = image.partition(&topic, 0)?;
+        Some(sorted(&partition.eligible_leader_replicas))
     });
     let mut now = View {
         brokers,
         eligible: eligible.unwrap_or_default(),
         ..View::empty(&topic)
     };
-    let event = {
+    let events = {
         let mut state = world.state.lock();
         if state.topic != topic {
             return;
         }
         now.remember(&state.view);
-        let event = narrator::of_views(&state.view, &now);
+        let moved = narrator::of_views(&state.view, &now);
+        let lost = fate::follow(state.produced.make_contiguous(), &now);
         state.view = now;
-        event
+        [moved, lost]
     };
-    if let Some(event) = event {
+    for event in events.into_iter().flatten() {
         world.add_event(event);
     }
 }
 
 async fn broker(world: &Arc<World>, id: i32, topic: &str) -> BrokerView {
-    let process = world.process(id);
-    let mut view = BrokerView::unknown(id, process);
-    let links = world.cluster.network.links();
-    view.is_cut_off = links.is_cut_between(id, CONTROLLER);
-    if process == Process::Running
-        && let Some(client) = world.clients.get(&id)
-    {
-        let partitions = vec![(Arc::from(topic), 0)];
-        let asked = async {
-            let belief = admin::belief(client, topic).await;
-            let list = |request| async move { client.call(&request).await };
-            let fetch = |request| async move {
-                let fetched = client.call_within(FETCH_BY_NAME..=FETCH_BY_NAME, |_| request);
-                Ok(fetched.await?.1)
-            };
-            let offsets = offsets::of_replicas(&partitions, list, fetch).await;
-            (belief, offsets)
-        };
-        if let Ok((belief, offsets)) = timeout(TIMEOUT, asked).await {
-            view.belief = belief.ok().flatten();
-            let offsets = offsets.ok().and_then(|answer| answer.into_values().next());
-            if let Some(Ok(offsets)) = offsets {
-                view.log_end_offset = Some(offsets.log_end_offset);
-                view.high_watermark = offsets.high_watermark;
-            }
-        }
+    let cluster = &world.cluster;
+    let mut view = BrokerView::unknown(id, world.process(id));
+    view.is_cut_off = cluster.network.links().is_cut_between(id, CONTROLLER);
+    // The metadata first: if it names the broker as leader, the log below is that of a leader.
+    let image = cluster.image_of(id);
+    view.belief = image.and_then(|image| Some(belief(image.partition(topic, 0)?)));
+    if let Some(log) = cluster.log_of(id, topic, 0) {
+        view.high_watermark = Some(log.high_watermark());
+        view.log_end_offset = Some(log.log_end_offset());
+        view.epochs = log.epoch_starts();
     }
     let (world, dir) = (Arc::clone(world), world.replica_dir(id, topic));
     let read = tokio::task::spawn_blocking(move || {
@@ -96,12 +82,26 @@ async fn broker(world: &Arc<World>, id: i32, topic: &str) -> BrokerView {
         if let Err(error) = tail.read(&dir) {
             tracing::debug!(%error, dir = %dir.display(), "cannot read a replica's log");
         }
-        (tail.records(), tail.end(), log_tail::epochs(&dir))
+        (tail.records(), tail.end())
     });
-    if let Ok((records, end, epochs)) = read.await {
+    if let Ok((records, end)) = read.await {
         view.tail = records;
-        view.epochs = epochs;
         view.log_end_offset = view.log_end_offset.or(end);
     }
     view
+}
+
+fn belief(partition: &PartitionImage) -> Belief {
+    Belief {
+        leader: partition.leader.map(|id| id.0),
+        leader_epoch: partition.leader_epoch.0,
+        isr: sorted(&partition.isr),
+        replicas: partition.replicas.iter().map(|id| id.0).collect(),
+    }
+}
+
+fn sorted(ids: &[BrokerId]) -> Vec<i32> {
+    let mut ids = Vec::from_iter(ids.iter().map(|id| id.0));
+    ids.sort_unstable();
+    ids
 }

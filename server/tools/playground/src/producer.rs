@@ -8,7 +8,6 @@ use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_wire::client::{Client, ClientConfig, ClientError, Connection, requests};
 use highwater_wire::kafka_names::error_label;
 use kafka_protocol::messages::ProduceRequest;
-use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -20,10 +19,13 @@ const TIMEOUT: Duration = Duration::from_secs(8);
 const PRODUCE_BY_NAME: i16 = 11;
 const CLIENT_ID: &str = "playground";
 const HOST: &str = "127.0.0.1";
+pub(crate) const CONNECTION_LOST: &str = "connection lost: the write may have succeeded";
 
 /// The outcome of a produce request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Outcome {
+    /// There is no answer yet.
+    Waiting,
     /// Acknowledged; the records begin at this offset.
     Acknowledged(i64),
     /// Sent with acks=0, which has no response.
@@ -32,52 +34,6 @@ pub(crate) enum Outcome {
     Refused(String),
     /// There was no answer, so the records may or may not be written; or there was no broker to send them to.
     Failed(String),
-}
-
-/// A produce request and its outcome.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Produced {
-    pub(crate) number: u64,
-    /// The value of the first record.
-    pub(crate) first: String,
-    pub(crate) count: usize,
-    /// The broker that the request was sent to.
-    pub(crate) broker: Option<i32>,
-    /// 0, 1 or -1 for all.
-    pub(crate) acks: i16,
-    pub(crate) outcome: Outcome,
-    /// The last known size of the ISR when the request was sent.
-    pub(crate) isr: usize,
-}
-
-impl Produced {
-    pub(crate) fn is_refused_with(&self, error: &str) -> bool {
-        matches!(&self.outcome, Outcome::Refused(name) if name == error)
-    }
-
-    pub(crate) fn is_acknowledged(&self) -> bool {
-        matches!(self.outcome, Outcome::Acknowledged(_))
-    }
-
-    /// The request and its outcome as a JSON row for the page.
-    pub(crate) fn to_row(&self) -> (String, Value) {
-        let (kind, text) = match &self.outcome {
-            Outcome::Acknowledged(offset) => ("ok", format!("acknowledged at offset {offset}")),
-            Outcome::Sent => ("sent", "sent, no ack expected".to_owned()),
-            Outcome::Refused(error) => ("refused", error.clone()),
-            Outcome::Failed(reason) => ("failed", reason.clone()),
-        };
-        let row = json!({
-            "number": self.number,
-            "first": self.first,
-            "count": self.count,
-            "broker": self.broker,
-            "acks": acks_name(self.acks),
-            "kind": kind,
-            "text": text,
-        });
-        (format!("produced/{:08}", self.number), row)
-    }
 }
 
 /// The value of `acks` as it is written in a producer's settings.
@@ -96,7 +52,7 @@ pub(crate) fn client(port: u16) -> Client {
 fn config() -> Arc<ClientConfig> {
     Arc::new(ClientConfig {
         request_timeout: TIMEOUT,
-        connection_setup_timeout: Duration::from_secs(1),
+        connection_setup_timeout: PRODUCE_TIMEOUT,
         ..ClientConfig::named(CLIENT_ID)
     })
 }
@@ -145,7 +101,7 @@ pub(crate) async fn produce(
 fn reason(error: &ClientError) -> String {
     match error {
         ClientError::Connect { .. } => "no connection".to_owned(),
-        ClientError::Closed { .. } => "connection lost: the write may have succeeded".to_owned(),
+        ClientError::Closed { .. } => CONNECTION_LOST.to_owned(),
         ClientError::TimedOut { .. } => "timed out: the write may have succeeded".to_owned(),
         other => other.to_string(),
     }
@@ -179,31 +135,6 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-
-    #[test]
-    fn each_outcome_has_its_text() {
-        let row = |outcome| {
-            let produced = Produced {
-                number: 7,
-                first: "m7".to_owned(),
-                count: 1,
-                broker: Some(1),
-                acks: -1,
-                outcome,
-                isr: 1,
-            };
-            produced.to_row()
-        };
-        let (key, refused) = row(Outcome::Refused("NOT_ENOUGH_REPLICAS".to_owned()));
-        assert_eq!(key, "produced/00000007");
-        assert_eq!(
-            (&refused["kind"], &refused["acks"]),
-            (&json!("refused"), &json!("all"))
-        );
-        assert_eq!(refused["text"], "NOT_ENOUGH_REPLICAS");
-        let (_, acknowledged) = row(Outcome::Acknowledged(3));
-        assert_eq!(acknowledged["text"], "acknowledged at offset 3");
-    }
 
     #[tokio::test]
     async fn a_request_without_an_answer_is_a_whole_frame() {

@@ -52,16 +52,16 @@ pub(crate) struct TailRecord {
 pub(crate) struct BrokerView {
     pub(crate) id: i32,
     pub(crate) process: Process,
-    /// `None` if the broker did not respond, or does not know the topic.
+    /// `None` if the broker is not running, or does not know the topic.
     pub(crate) belief: Option<Belief>,
-    /// As the broker reports it, or else as its log on disk shows it.
+    /// As the running broker has it, or else as its log on disk shows it.
     pub(crate) log_end_offset: Option<i64>,
     pub(crate) high_watermark: Option<i64>,
-    /// The broker has not reported a high watermark this time, so the one above is from an earlier view.
+    /// The broker is not running, so the high watermark above is from an earlier view.
     pub(crate) is_high_watermark_old: bool,
     /// The last records of the broker's log on disk.
     pub(crate) tail: Vec<TailRecord>,
-    /// The leader epochs and their start offsets, from the checkpoint on disk.
+    /// The leader epochs and their start offsets. Empty if the broker is not running.
     pub(crate) epochs: Vec<(i32, i64)>,
     /// Whether the broker is cut off from the controller.
     pub(crate) is_cut_off: bool,
@@ -158,6 +158,13 @@ impl View {
         self.broker(self.decided()?.leader?)
     }
 
+    /// The leader, if it runs and has heard of its election.
+    pub(crate) fn acting_leader(&self) -> Option<&BrokerView> {
+        let leader = self.leader()?;
+        let belief = leader.belief.as_ref()?;
+        (belief.leader_epoch == self.leader_epoch()).then_some(leader)
+    }
+
     /// The leader epoch; -1 when it is not known.
     pub(crate) fn leader_epoch(&self) -> i32 {
         self.decided().map_or(-1, |decided| decided.leader_epoch)
@@ -249,12 +256,10 @@ impl View {
             "cut_off": broker.is_cut_off,
             // The leader and epoch in the broker's metadata, only if they are stale.
             "believes": is_behind.then(|| believes.map(|b| json!({"leader": b.leader, "leader_epoch": b.leader_epoch}))),
-            "answers": believes.is_some(),
             "log_end_offset": broker.log_end_offset,
             "high_watermark": broker.high_watermark,
             "old_high_watermark": broker.is_high_watermark_old,
             "tail": tail,
-            "epochs": broker.epochs,
             "console": console,
         })
     }

@@ -11,24 +11,28 @@ use highwater_web::rows::Rows;
 use highwater_wire::client::Client;
 use parking_lot::Mutex;
 use serde_json::json;
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::{Notify, RwLock, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::admin;
 use crate::consumer::Answer;
+use crate::fate::{self, Place, Produced};
 use crate::guide::OwnSettings;
 use crate::lessons::Progress;
 use crate::log_tail::LogTail;
 use crate::narrator::{self, Event, Kind};
 use crate::plan::{BROKERS, CONTROLLER, Plan};
-use crate::producer::{self, Produced};
+use crate::producer::{self, Outcome};
 use crate::view::{Process, View};
 
-/// How many pages may be open at the same time.
-const MAX_WATCHERS: usize = 6;
-/// How many events, and how many produce requests, the page keeps.
+/// How many pages may be open at the same time. Each holds a connection, and a browser opens at most six to a server.
+/// One has to remain for the clicks.
+const MAX_WATCHERS: usize = 5;
+/// How many events the page keeps.
 const MAX_EVENTS: usize = 200;
-const MAX_PRODUCED: usize = 40;
+/// Of how many produce requests the fate is followed, and (below) shown.
+const MAX_PRODUCED: usize = 1000;
+const SHOWN_PRODUCED: usize = 12;
 /// Moves of the high watermark within this time of the first are merged into one event.
 const ONE_MOVE: Duration = Duration::from_secs(4);
 /// A refusal that repeats within this time is shown once.
@@ -46,7 +50,8 @@ pub(crate) struct State {
     pub(crate) topic: String,
     pub(crate) topics_made: u32,
     pub(crate) acks: i16,
-    pub(crate) min_isr: i32,
+    /// The topic's `min.insync.replicas` and (below) `unclean.leader.election.enable`, as the controller has them.
+    pub(crate) min_isr: usize,
     pub(crate) unclean: bool,
     pub(crate) produced: VecDeque<Produced>,
     pub(crate) produced_in_all: u64,
@@ -55,9 +60,8 @@ pub(crate) struct State {
     pub(crate) lesson: Option<Progress>,
     /// The user's settings from before the first of consecutive lessons, until they are restored.
     pub(crate) before_lessons: Option<OwnSettings>,
-    pub(crate) lessons_begun: u64,
-    /// Whether the cluster is being prepared, for a lesson, after one or at startup.
-    pub(crate) is_preparing: bool,
+    /// The last [`Progress::run`] that was given out.
+    pub(crate) runs: u64,
     events: VecDeque<(u64, Instant, Event)>,
     events_in_all: u64,
 }
@@ -68,13 +72,15 @@ pub(crate) struct World {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) state: Mutex<State>,
     pub(crate) tails: Mutex<BTreeMap<i32, LogTail>>,
+    /// The producer's connections.
     pub(crate) clients: BTreeMap<i32, Client>,
     pub(crate) rate: watch::Sender<u32>,
     pub(crate) watchers: Arc<Semaphore>,
     /// Wakes the observer when there is a reason to watch again.
     pub(crate) interest: Notify,
-    /// Held during a preparation and during each action of a lesson, so that none of them undoes a later one.
-    pub(crate) guiding: tokio::sync::Mutex<()>,
+    /// Held for writing while the cluster is prepared, for a lesson, after one or at startup. Held for reading during
+    /// each action, so that a preparation undoes no action that was requested after it.
+    pub(crate) guiding: RwLock<()>,
     began: Instant,
 }
 
@@ -96,8 +102,7 @@ impl World {
                 answer: None,
                 lesson: None,
                 before_lessons: None,
-                lessons_begun: 0,
-                is_preparing: false,
+                runs: 0,
                 events: VecDeque::new(),
                 events_in_all: 0,
             }),
@@ -108,7 +113,7 @@ impl World {
             rate: watch::Sender::new(0),
             watchers: Arc::new(Semaphore::new(MAX_WATCHERS)),
             interest: Notify::new(),
-            guiding: tokio::sync::Mutex::default(),
+            guiding: RwLock::default(),
             began: Instant::now(),
         }
     }
@@ -116,8 +121,9 @@ impl World {
     /// Whether the observer is needed: a page is open, or a preparation, the background producer or a lesson depends on
     /// its views.
     pub(crate) fn is_watched(&self) -> bool {
-        let state = self.state.lock();
-        let is_needed = state.is_preparing || *self.rate.borrow() > 0 || state.lesson.is_some();
+        let is_preparing = self.guiding.try_read().is_err();
+        let has_lesson = self.state.lock().lesson.is_some();
+        let is_needed = is_preparing || has_lesson || *self.rate.borrow() > 0;
         is_needed || self.watchers.available_permits() < MAX_WATCHERS
     }
 
@@ -176,9 +182,16 @@ impl World {
         }
     }
 
-    /// Narrates a metadata change that the controller has committed.
+    /// Takes the topic's settings from a metadata change that the controller has committed, and narrates the change.
     pub(crate) fn on_decision(&self, before: &ClusterImage, after: &ClusterImage) {
-        let topic = self.state.lock().topic.clone();
+        let topic = {
+            let mut state = self.state.lock();
+            if let Some(rules) = narrator::rules_of(after, &state.topic) {
+                state.min_isr = rules.min_insync_replicas;
+                state.unclean = rules.unclean_leader_election;
+            }
+            state.topic.clone()
+        };
         for event in narrator::of_decision(before, after, &topic) {
             self.add_event(event);
         }
@@ -230,14 +243,15 @@ impl World {
         timeout(time_limit, looking).await.map_err(|_| ())
     }
 
-    /// A client for admin requests, of any broker that is running and can reach the controller.
-    pub(crate) fn any_client(&self) -> Result<&Client, String> {
+    /// A client for admin requests, of any broker that is running and can reach the controller. It has a
+    /// connection of its own, so that it does not wait behind a produce request.
+    pub(crate) fn any_client(&self) -> Result<Client, String> {
         let links = self.cluster.network.links();
         let is_usable = |id: &i32| {
             self.process(*id) == Process::Running && !links.is_cut_between(*id, CONTROLLER)
         };
         let id = BROKERS.into_iter().find(is_usable);
-        id.and_then(|id| self.clients.get(&id))
+        id.map(|id| producer::client(self.plan.client_port(id)))
             .ok_or_else(|| "no running broker can reach the controller".to_owned())
     }
 
@@ -246,7 +260,7 @@ impl World {
         &self,
         old: &str,
         replicas: &[i32],
-        min_isr: i32,
+        min_isr: usize,
     ) -> Result<(), String> {
         let number = {
             let mut state = self.state.lock();
@@ -254,7 +268,7 @@ impl World {
             state.topics_made
         };
         let topic = format!("topic-{number}");
-        let client = self.any_client()?;
+        let client = &self.any_client()?;
         if !old.is_empty()
             && let Err(error) = admin::delete_topic(client, old).await
         {
@@ -308,7 +322,8 @@ impl World {
             "lesson".to_owned(),
             state.lesson.as_ref().map_or(json!(null), Progress::to_row),
         );
-        rows.extend(state.produced.iter().map(Produced::to_row));
+        let shown = state.produced.iter().rev().take(SHOWN_PRODUCED);
+        rows.extend(shown.map(Produced::to_row));
         for (number, when, event) in &state.events {
             let row = json!({
                 "seconds": when.duration_since(self.began).as_secs(),
@@ -321,13 +336,36 @@ impl World {
         rows
     }
 
-    /// Adds a produce request and its outcome to the page's history.
-    pub(crate) fn on_produced(&self, produced: Produced) {
-        let mut state = self.state.lock();
-        state.produced.push_back(produced);
-        if state.produced.len() > MAX_PRODUCED {
-            state.produced.pop_front();
+    /// Notes the outcome of the produce request `number`, unless its topic has been replaced since.
+    pub(crate) fn on_outcome(&self, number: u64, outcome: Outcome, place: Option<Place>) {
+        let refusal = {
+            let state = &mut *self.state.lock();
+            let mut requests = state.produced.iter_mut();
+            requests
+                .rfind(|it| it.number == number)
+                .and_then(|request| {
+                    request.outcome = outcome;
+                    request.place = request.place.or(place);
+                    fate::refusal(request, &state.view, state.min_isr)
+                })
+        };
+        if let Some(event) = refusal {
+            self.add_event(event);
         }
+    }
+}
+
+impl State {
+    /// Adds a produce request to the history, and returns its number.
+    pub(crate) fn on_sending(&mut self, values: &[String], broker: Option<i32>, acks: i16) -> u64 {
+        let number = self.produced_in_all;
+        self.produced_in_all += 1;
+        self.produced
+            .push_back(Produced::new(number, values, broker, acks));
+        if self.produced.len() > MAX_PRODUCED {
+            self.produced.pop_front();
+        }
+        number
     }
 }
 

@@ -1,9 +1,11 @@
 //! The state of a cluster as it is reported to tests.
 
+use std::sync::Arc;
+
 use highwater_diagnosis::replicas::Selection;
 use highwater_doctor::PartitionReplicas;
 use highwater_replication::cluster::ClusterImage;
-use highwater_storage::BrokerId;
+use highwater_storage::{BrokerId, Log};
 use serde::Serialize;
 
 use crate::error::Result;
@@ -149,6 +151,17 @@ impl Cluster {
             )),
             _ => Ok(partitions),
         }
+    }
+
+    /// A broker's own metadata, which may be stale; `None` unless it is running.
+    pub fn image_of(&self, broker: i32) -> Option<Arc<ClusterImage>> {
+        Some(self.serving(broker).ok()?.broker.image())
+    }
+
+    /// A broker's log of a partition; `None` unless it is running and has a replica.
+    pub fn log_of(&self, broker: i32, topic: &str, partition: i32) -> Option<Arc<Log>> {
+        let replicas = &self.serving(broker).ok()?.broker.replicas;
+        Some(Arc::clone(replicas.partition(topic, partition).ok()?.log()))
     }
 
     /// Whether a broker is starting, running, paused or stopped.

@@ -1,7 +1,7 @@
 //! A produce with acks=all can fail after the append: the producer gets an error, but the record is in the leader's
 //! log.
 
-use super::{Lesson, Seen, Step, hold, produce, when};
+use super::{A_DAY_MS, Lesson, Seen, Step, hold, produce, when};
 use crate::action::Action;
 
 pub(super) static LESSON: Lesson = Lesson {
@@ -9,7 +9,7 @@ pub(super) static LESSON: Lesson = Lesson {
     title: "An error, and written all the same",
     about: "A produce with acks=all can fail after the leader has appended its record. The error then does not say that \
             the record is missing, only that it is not committed yet.",
-    lag_ms: 120_000,
+    lag_ms: A_DAY_MS,
     replicas: &[1, 2, 3],
     min_isr: 2,
     steps: &[

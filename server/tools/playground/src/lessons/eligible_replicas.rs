@@ -2,7 +2,6 @@
 
 use super::{Lesson, Step, produce, when};
 use crate::action::Action;
-use crate::narrator::set;
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "eligible-replicas",
@@ -51,7 +50,7 @@ pub(super) static LESSON: Lesson = Lesson {
                     .decided()
                     .is_some_and(|decided| decided.leader.is_none());
                 when(
-                    is_offline && set(&seen.now.eligible) == "{1, 2}",
+                    is_offline && seen.now.eligible == [1, 2],
                     || {
                         "Nobody leads. Eligible {1, 2}, and the controller hears neither."
                             .to_owned()

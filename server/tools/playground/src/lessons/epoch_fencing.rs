@@ -1,11 +1,10 @@
 //! A request names the leader epoch that its sender knows, and is refused if that is old, even by the same leader
 //! (KIP-320).
 
-use super::{Check, Lesson, Seen, Step, produce, when};
+use super::{FIRST_EPOCH, Lesson, Step, has_taken_over, produce, when};
 use crate::action::Action;
 use crate::consumer::Answer;
 
-const FIRST_EPOCH: i32 = 0;
 /// Where the first epoch ends, and where the consumers stand.
 const POSITION: i64 = 3;
 
@@ -113,22 +112,10 @@ fn fetch(offset: i64) -> Action {
     }
 }
 
-/// Done once the broker itself knows that it leads, since the next step sends it a request.
-fn has_taken_over(seen: &Seen<'_>, id: i32) -> Check {
-    let leader = seen.now.leader().filter(|leader| leader.id == id);
-    let belief = leader.and_then(|leader| leader.belief.as_ref());
-    let epoch = seen.now.leader_epoch();
-    when(
-        belief.is_some_and(|belief| belief.leader_epoch == epoch)
-            && seen.now.leader_high_watermark().is_some(),
-        || format!("Broker {id} leads in leader epoch {epoch}."),
-        &format!("broker {id} to lead"),
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lessons::{Check, Seen};
     use crate::view::tests::healthy;
 
     #[test]

@@ -1,6 +1,6 @@
 //! m2 is not lost: a follower that comes back truncates its log where the leader epochs diverge, not at its high watermark.
 
-use super::{Check, Lesson, Seen, Step, hold, produce, when};
+use super::{A_DAY_MS, Check, Lesson, Seen, Step, hold, produce, when};
 use crate::action::Action;
 
 const RECORD: &str = "m2";
@@ -10,7 +10,7 @@ pub(super) static LESSON: Lesson = Lesson {
     title: "Two crashes, no record lost",
     about: "Before Kafka 0.11 a follower that came back truncated its log at its high watermark, and a record that both replicas \
             had could vanish. Two replicas, B1 and B2, and the record m2: watch it through two crashes.",
-    lag_ms: 120_000,
+    lag_ms: A_DAY_MS,
     replicas: &[1, 2],
     min_isr: 1,
     steps: &[
@@ -33,10 +33,15 @@ pub(super) static LESSON: Lesson = Lesson {
         },
         Step {
             title: "m2 is in both logs, but nobody knows",
-            text: "Broker 2's fetches are held in the network, answers to it are not. m2 is produced with acks=1; the fetch \
-                   that waits at the leader is answered, and broker 2 writes m2. Its next fetch does not arrive, so the \
-                   leader does not know. Both logs end at 3, both high watermarks are 2: the dangerous moment.",
-            acts: || vec![hold(2, 1), produce(1, 1, Some(1))],
+            text: "m2 is produced with acks=1, and broker 2 fetches and writes it. Its next fetch is held in the network, so \
+                   the leader does not know. Both logs end at 3, both high watermarks are 2: the dangerous moment.",
+            acts: || {
+                let catch_up = Action::CatchUpUnseen {
+                    leader: 1,
+                    follower: 2,
+                };
+                vec![hold(1, 2), produce(1, 1, Some(1)), catch_up]
+            },
             check: |seen| {
                 let both = [1, 2]
                     .iter()
@@ -89,7 +94,7 @@ pub(super) static LESSON: Lesson = Lesson {
 };
 
 fn leads_with_m2(seen: &Seen<'_>, id: i32) -> Check {
-    let (leader, epoch) = (seen.now.leader(), seen.now.leader_epoch());
+    let (leader, epoch) = (seen.now.acting_leader(), seen.now.leader_epoch());
     when(
         leader.is_some_and(|leader| leader.id == id && leader.has(RECORD)),
         || format!("Broker {id} leads in leader epoch {epoch}, with m2."),

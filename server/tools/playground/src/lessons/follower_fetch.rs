@@ -1,6 +1,6 @@
 //! A consumer reads from the replica in its own rack (KIP-392), and only up to that replica's high watermark.
 
-use super::{Lesson, Seen, Step, hold, produce, when};
+use super::{A_DAY_MS, Lesson, Seen, Step, hold, produce, when};
 use crate::action::Action;
 use crate::consumer::Answer;
 
@@ -12,7 +12,7 @@ pub(super) static LESSON: Lesson = Lesson {
     title: "Fetching from a follower",
     about: "Each broker is in a rack of its own, zone-1 to zone-3. A consumer with client.rack=zone-3 reads from broker 3, \
             although broker 1 leads.",
-    lag_ms: 120_000,
+    lag_ms: A_DAY_MS,
     replicas: &[1, 2, 3],
     min_isr: 2,
     steps: &[

@@ -1,7 +1,7 @@
 //! The high watermark in four steps: a record is committed only when the leader has heard that all in-sync replicas
 //! have it, and it hears that with their next fetch.
 
-use super::{Lesson, Seen, Step, hold, let_through, produce, when};
+use super::{A_DAY_MS, Lesson, Seen, Step, hold, let_through, produce, when};
 use crate::action::Action;
 
 const RECORDS: i64 = 2;
@@ -10,8 +10,9 @@ pub(super) static LESSON: Lesson = Lesson {
     name: "high-watermark",
     title: "The high watermark in four steps",
     about: "Where consumers may read to, and why that lags one fetch behind what is really written. The network is held \
-            so that each message between leader and followers can be watched by itself.",
-    lag_ms: 120_000,
+            so that each message between leader and followers can be watched by itself. Here a follower \
+            may lag for a day before it leaves the ISR.",
+    lag_ms: A_DAY_MS,
     replicas: &[1, 2, 3],
     min_isr: 2,
     steps: &[

@@ -1,7 +1,8 @@
 //! The leader crashes: another in-sync replica leads in the next leader epoch, the old one comes back as a follower.
 
-use super::{Lesson, Step, when};
+use super::{Lesson, Step, first_leader_is_replaced, has_taken_over, when};
 use crate::action::Action;
+use crate::narrator::set;
 
 pub(super) static LESSON: Lesson = Lesson {
     name: "leader-crash",
@@ -21,7 +22,7 @@ pub(super) static LESSON: Lesson = Lesson {
             check: |seen| {
                 when(
                     seen.now.leader_high_watermark() > Some(5),
-                    || "Broker 1 leads, ISR {1, 2, 3}.".to_owned(),
+                    || format!("Records are committed, ISR {}.", set(seen.now.isr())),
                     "some committed records",
                 )
             },
@@ -33,23 +34,7 @@ pub(super) static LESSON: Lesson = Lesson {
                    broker that is only silent), takes it out of the ISR, and elects the next in-sync replica, with a \
                    leader epoch that is one higher. Until then producers get no answer; then they find the new leader.",
             acts: || vec![Action::Kill { broker: 1 }],
-            check: |seen| {
-                let leader = seen.now.leader().map(|leader| leader.id);
-                let elected = leader.is_some_and(|leader| leader != 1);
-                let newer = seen.now.leader_epoch() > seen.before.leader_epoch();
-                when(
-                    elected && newer && !seen.now.isr().contains(&1),
-                    || {
-                        format!(
-                            "Broker {} leads in leader epoch {} (before: {}).",
-                            leader.unwrap_or(0),
-                            seen.now.leader_epoch(),
-                            seen.before.leader_epoch()
-                        )
-                    },
-                    "another leader in a later leader epoch",
-                )
-            },
+            check: first_leader_is_replaced,
         },
         Step {
             title: "Two brokers continue",
@@ -61,7 +46,7 @@ pub(super) static LESSON: Lesson = Lesson {
                     >= seen.before.leader_high_watermark().map(|hw| hw + 5);
                 when(
                     moved,
-                    || "New records are committed by two replicas.".to_owned(),
+                    || format!("New records are committed, ISR {}.", set(seen.now.isr())),
                     "five more committed records",
                 )
             },
@@ -76,7 +61,7 @@ pub(super) static LESSON: Lesson = Lesson {
             check: |seen| {
                 when(
                     seen.now.isr().contains(&1),
-                    || "Broker 1 is in sync again, as a follower.".to_owned(),
+                    || "Broker 1 is in sync again.".to_owned(),
                     "broker 1 in the ISR",
                 )
             },
@@ -86,19 +71,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Leadership does not go back by itself here. A preferred election (kafka-leader-election.sh \
                    --election-type preferred) gives it to the first replica, in one more leader epoch.",
             acts: || vec![Action::Elect],
-            check: |seen| {
-                let leads = seen.now.leader().is_some_and(|leader| leader.id == 1);
-                when(
-                    leads && seen.now.leader_epoch() > seen.before.leader_epoch(),
-                    || {
-                        format!(
-                            "Broker 1 leads in leader epoch {}.",
-                            seen.now.leader_epoch()
-                        )
-                    },
-                    "broker 1 to lead again",
-                )
-            },
+            check: |seen| has_taken_over(seen, 1),
         },
         Step {
             title: "Nothing is missing",
@@ -123,17 +96,13 @@ mod tests {
     use crate::view::tests::{elect, healthy};
 
     #[test]
-    fn a_new_leader_without_a_new_epoch_is_none() {
-        let before = healthy([5, 5, 5], 5);
-        let mut now = before.clone();
-        elect(&mut now, 1, Some(2), 0, &[2, 3]);
-        let check = LESSON.steps[1].check;
-        let judge = |now: &_| check(&Seen::new(now, &before, &[]));
+    fn an_election_counts_whenever_it_was_held() {
+        let mut now = healthy([5, 5, 5], 5);
+        let judge = |now: &_| (LESSON.steps[1].check)(&Seen::new(now, now, &[]));
         assert!(matches!(judge(&now), Check::Wait(_)));
         elect(&mut now, 1, Some(2), 1, &[2, 3]);
-        assert_eq!(
-            judge(&now),
-            Check::Done("Broker 2 leads in leader epoch 1 (before: 0).".to_owned())
+        assert!(
+            matches!(judge(&now), Check::Done(seen) if seen.contains("2 leads in leader epoch 1"))
         );
         elect(&mut now, 1, None, 2, &[2, 3]);
         assert!(matches!(judge(&now), Check::Wait(_)));

@@ -1,6 +1,6 @@
 //! acks=all against min.insync.replicas=2, with 3, 2, 1 and no in-sync replicas that are there.
 
-use super::{Check, Lesson, Seen, Step, nobody_leads, only_first_is_in_sync, produce, when};
+use super::{Check, Lesson, Seen, Step, isr_is, nobody_leads, produce, when};
 use crate::action::Action;
 
 pub(super) static LESSON: Lesson = Lesson {
@@ -23,13 +23,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Broker 3 is killed and leaves the ISR. Two are in sync, the fewest that are allowed: one broker may fail \
                    and everything goes on.",
             acts: || vec![Action::Kill { broker: 3 }],
-            check: |seen| {
-                when(
-                    seen.now.isr().len() == 2,
-                    || "ISR {1, 2}.".to_owned(),
-                    "two in-sync replicas",
-                )
-            },
+            check: |seen| isr_is(seen, &[1, 2]),
         },
         Step {
             title: "… two are enough",
@@ -42,7 +36,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Broker 2 is killed too. Only the leader is left. The controller is a separate node and still runs, \
                    so the ISR really shrinks to one.",
             acts: || vec![Action::Kill { broker: 2 }],
-            check: only_first_is_in_sync,
+            check: |seen| isr_is(seen, &[1]),
         },
         Step {
             title: "… NOT_ENOUGH_REPLICAS",
@@ -96,13 +90,7 @@ pub(super) static LESSON: Lesson = Lesson {
             text: "Brokers 1 and 2 are started. Broker 1 was the last in the ISR and leads again, the others fetch what \
                    they lack and join.",
             acts: || vec![Action::Start { broker: 1 }, Action::Start { broker: 2 }],
-            check: |seen| {
-                when(
-                    seen.now.isr().len() == 3,
-                    || "ISR {1, 2, 3}.".to_owned(),
-                    "three in-sync replicas",
-                )
-            },
+            check: |seen| isr_is(seen, &[1, 2, 3]),
         },
         Step {
             title: "3 in sync: acknowledged",
@@ -126,35 +114,25 @@ fn acknowledged_with(seen: &Seen<'_>, isr: usize) -> Check {
         .any(|p| p.acks == -1 && p.is_acknowledged());
     when(
         is_so && seen.now.isr().len() == isr,
-        || format!("Acknowledged with {isr} in sync."),
-        "an acknowledgement",
+        || format!("Acknowledged, and {isr} are in sync."),
+        &format!("an acknowledgement with {isr} in sync"),
     )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::producer::{Outcome, Produced};
+    use crate::fate::Produced;
+    use crate::fate::tests::produced;
+    use crate::producer::Outcome;
     use crate::view::tests::{elect, healthy};
-
-    fn produced(acks: i16, outcome: Outcome) -> Produced {
-        Produced {
-            number: 0,
-            first: "m0".to_owned(),
-            count: 1,
-            broker: Some(1),
-            acks,
-            outcome,
-            isr: 1,
-        }
-    }
 
     #[test]
     fn the_row_of_one_needs_the_refusal_and_the_acknowledgement() {
         let mut now = healthy([4, 3, 2], 3);
         elect(&mut now, 0, Some(1), 0, &[1]);
-        let refused = produced(-1, Outcome::Refused("NOT_ENOUGH_REPLICAS".to_owned()));
-        let taken = produced(1, Outcome::Acknowledged(3));
+        let refused = produced(0, -1, Outcome::Refused("NOT_ENOUGH_REPLICAS".to_owned()));
+        let taken = produced(1, 1, Outcome::Acknowledged(3));
         let check = LESSON.steps[4].check;
         let judge = |produced: &[Produced]| check(&Seen::new(&now, &now, produced));
         assert!(matches!(
@@ -167,7 +145,7 @@ mod tests {
     #[test]
     fn an_acknowledgement_counts_for_as_many_as_are_in_sync() {
         let now = healthy([1, 1, 1], 1);
-        let produced = [produced(-1, Outcome::Acknowledged(0))];
+        let produced = [produced(0, -1, Outcome::Acknowledged(0))];
         let seen = Seen::new(&now, &now, &produced);
         assert!(matches!(acknowledged_with(&seen, 3), Check::Done(_)));
         assert!(matches!(acknowledged_with(&seen, 2), Check::Wait(_)));

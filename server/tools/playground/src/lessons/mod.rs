@@ -10,15 +10,21 @@ mod high_watermark;
 mod leader_crash;
 mod min_isr;
 mod network_partition;
+mod progress;
 mod slow_follower;
 mod unclean_recovery;
 
-use serde_json::{Value, json};
-
+pub(crate) use self::progress::{Progress, Stage};
 use crate::action::Action;
 use crate::consumer::Answer;
-use crate::producer::Produced;
+use crate::fate::Produced;
+use crate::narrator::set;
 use crate::view::View;
+
+/// The leader epoch at the start of a lesson, whose topic is new.
+const FIRST_EPOCH: i32 = 0;
+/// The `replica.lag.time.max.ms` of a lesson in which a held follower stays in the ISR, however long the user reads.
+const A_DAY_MS: u32 = 86_400_000;
 
 /// A guided script.
 #[derive(Debug)]
@@ -32,7 +38,7 @@ pub(crate) struct Lesson {
     pub(crate) lag_ms: u32,
     /// The replicas of the lesson's topic. The first is the initial leader.
     pub(crate) replicas: &'static [i32],
-    pub(crate) min_isr: i32,
+    pub(crate) min_isr: usize,
     pub(crate) steps: &'static [Step],
 }
 
@@ -52,7 +58,8 @@ pub(crate) struct Step {
 pub(crate) struct Seen<'a> {
     /// The cluster now.
     pub(crate) now: &'a View,
-    /// The cluster when the step began.
+    /// The cluster when the previous step was done. The user may wait before the next one, so no check refers to the
+    /// moment of the click.
     pub(crate) before: &'a View,
     /// What was produced since the step began.
     pub(crate) produced: &'a [Produced],
@@ -99,9 +106,38 @@ fn nobody_leads(seen: &Seen<'_>) -> Check {
     )
 }
 
-fn only_first_is_in_sync(seen: &Seen<'_>) -> Check {
-    let wanted = "broker 1 alone in the ISR";
-    when(seen.now.isr() == [1], || "ISR {1}.".to_owned(), wanted)
+/// `Done` when the ISR is `ids`, which are in ascending order.
+fn isr_is(seen: &Seen<'_>, ids: &[i32]) -> Check {
+    let isr = format!("ISR {}", set(ids));
+    when(seen.now.isr() == ids, || format!("{isr}."), &isr)
+}
+
+/// `Done` once another broker has taken over from broker 1, the first leader.
+fn first_leader_is_replaced(seen: &Seen<'_>) -> Check {
+    match seen.now.acting_leader() {
+        Some(leader) if leader.id != 1 => Check::Done(format!(
+            "Broker {} leads in leader epoch {} (at the start: {FIRST_EPOCH}).",
+            leader.id,
+            seen.now.leader_epoch()
+        )),
+        _ => Check::Wait("another leader in a later leader epoch".to_owned()),
+    }
+}
+
+/// `Done` once the broker itself knows that it leads, since the next step may send it a request.
+fn has_taken_over(seen: &Seen<'_>, id: i32) -> Check {
+    when(
+        seen.now
+            .acting_leader()
+            .is_some_and(|leader| leader.id == id),
+        || {
+            format!(
+                "Broker {id} leads in leader epoch {}.",
+                seen.now.leader_epoch()
+            )
+        },
+        &format!("broker {id} to lead"),
+    )
 }
 
 /// Produces `count` records to the broker `to`, or else to the leader.
@@ -155,115 +191,6 @@ pub(crate) fn find(name: &str) -> Option<&'static Lesson> {
     LESSONS.iter().copied().find(|lesson| lesson.name == name)
 }
 
-/// The state of a lesson in progress.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Stage {
-    /// The cluster is being prepared for the lesson.
-    Preparing,
-    /// The preparation has failed, for this reason.
-    NotReady(String),
-    /// The next step can be started.
-    Ready,
-    /// A step is running. The text says what it waits for.
-    Running(String),
-    /// A step has timed out. The text says what it waited for.
-    Failed(String),
-}
-
-/// The user's progress through a lesson.
-#[derive(Debug)]
-pub(crate) struct Progress {
-    /// A serial number for each started lesson, so that a late result from an abandoned lesson is not applied to this
-    /// one.
-    pub(crate) run: u64,
-    pub(crate) lesson: &'static Lesson,
-    /// What was observed at each completed step.
-    pub(crate) seen: Vec<String>,
-    pub(crate) stage: Stage,
-}
-
-impl Progress {
-    pub(crate) fn new(run: u64, lesson: &'static Lesson) -> Self {
-        Progress {
-            run,
-            lesson,
-            seen: Vec::new(),
-            stage: Stage::Preparing,
-        }
-    }
-
-    /// The running step, or else the next one; `None` after the last step.
-    pub(crate) fn step(&self) -> Option<&'static Step> {
-        self.lesson.steps.get(self.seen.len())
-    }
-
-    /// Begins the next step, or the same again after it failed, and returns it. `None` if no step can begin now.
-    pub(crate) fn begin_step(&mut self) -> Option<&'static Step> {
-        if !matches!(self.stage, Stage::Ready | Stage::Failed(_)) {
-            return None;
-        }
-        let step = self.step()?;
-        self.stage = Stage::Running("what this step does to the cluster".to_owned());
-        Some(step)
-    }
-
-    /// Records the end of the preparation, with the reason if it failed.
-    pub(crate) fn on_prepared(&mut self, prepared: Result<(), String>) {
-        if self.stage == Stage::Preparing {
-            self.stage = prepared.map_or_else(Stage::NotReady, |()| Stage::Ready);
-        }
-    }
-
-    /// Records the result of the running step's check. If the step is not done and `is_late` is set, the step fails.
-    pub(crate) fn on_check(&mut self, check: Check, is_late: bool) {
-        if !matches!(self.stage, Stage::Running(_)) {
-            return;
-        }
-        self.stage = match check {
-            Check::Done(seen) => {
-                self.seen.push(seen);
-                Stage::Ready
-            }
-            Check::Wait(wanted) if is_late => Stage::Failed(wanted),
-            Check::Wait(wanted) => Stage::Running(wanted),
-        };
-    }
-
-    /// The lesson's progress as JSON for the page.
-    pub(crate) fn to_row(&self) -> Value {
-        let at = self.seen.len();
-        let steps: Vec<Value> = (0..)
-            .zip(self.lesson.steps)
-            .map(|(index, step)| {
-                let state = match (index, &self.stage) {
-                    (index, _) if index < at => "done",
-                    (index, Stage::Running(_)) if index == at => "running",
-                    (index, Stage::Failed(_)) if index == at => "failed",
-                    _ => "to do",
-                };
-                json!({"title": step.title, "text": step.text, "state": state, "seen": self.seen.get(index)})
-            })
-            .collect();
-        let (stage, detail) = match &self.stage {
-            Stage::Preparing => ("preparing", ""),
-            Stage::NotReady(why) => ("not ready", why.as_str()),
-            Stage::Ready => ("ready", ""),
-            Stage::Running(wanted) => ("running", wanted.as_str()),
-            Stage::Failed(wanted) => ("failed", wanted.as_str()),
-        };
-        json!({
-            "name": self.lesson.name,
-            "title": self.lesson.title,
-            "about": self.lesson.about,
-            "steps": steps,
-            "at": at,
-            "stage": stage,
-            "detail": detail,
-            "finished": at == self.lesson.steps.len(),
-        })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -308,23 +235,5 @@ mod tests {
                 first.title
             );
         }
-    }
-
-    #[test]
-    fn a_step_is_done_once_and_may_be_tried_again() {
-        let mut progress = Progress::new(1, &leader_crash::LESSON);
-        assert!(progress.begin_step().is_none(), "not ready");
-        progress.on_prepared(Ok(()));
-        assert!(progress.begin_step().is_some());
-        assert!(progress.begin_step().is_none(), "it is being done");
-        progress.on_check(Check::Wait("a leader".to_owned()), true);
-        assert_eq!(progress.stage, Stage::Failed("a leader".to_owned()));
-        assert!(progress.begin_step().is_some());
-        progress.on_check(Check::Done("it leads".to_owned()), false);
-        assert_eq!((progress.seen.len(), &progress.stage), (1, &Stage::Ready));
-        let row = progress.to_row();
-        assert_eq!(row["steps"][0]["state"], "done");
-        assert_eq!(row["steps"][0]["seen"], "it leads");
-        assert_eq!(row["steps"][1]["state"], "to do");
     }
 }

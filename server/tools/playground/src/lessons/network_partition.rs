@@ -1,7 +1,7 @@
 //! An isolated leader accepts writes that no other replica has. It truncates them when it reconnects, even if nothing
 //! new is produced.
 
-use super::{Lesson, Step, produce, produce_named, when};
+use super::{Lesson, Step, first_leader_is_replaced, produce, produce_named, when};
 use crate::action::Action;
 
 const OLD: i32 = 1;
@@ -24,7 +24,7 @@ pub(super) static LESSON: Lesson = Lesson {
                 let hw = seen.now.leader_high_watermark();
                 when(
                     hw >= Some(3) && seen.now.same_logs(&[1, 2, 3]),
-                    || "HW 3 everywhere.".to_owned(),
+                    || "Three equal logs, and the records are committed.".to_owned(),
                     "three committed records",
                 )
             },
@@ -59,27 +59,12 @@ pub(super) static LESSON: Lesson = Lesson {
         Step {
             title: "The others elect",
             text: "The controller hears no heartbeat for 3 seconds, fences broker 1 and elects another leader in the next \
-                   leader epoch. Broker 1 cannot hear of it: look at what it believes. But its session with the \
-                   controller has expired on its side too, and no follower fetches from it, so from then on it refuses \
-                   writes. (Apache Kafka's leader goes on acknowledging acks=1 until it hears of the new \
-                   epoch: more dirty writes, lost the same way.)",
+                   leader epoch. The new leader lacks the dirty records, so they are lost. Broker 1 cannot hear of the election: \
+                   look at what it believes. But its session with the controller has expired on its side too, and no \
+                   follower fetches from it, so from then on it refuses writes. (Apache Kafka's leader goes on \
+                   acknowledging acks=1 until it hears of the new epoch: more dirty writes, lost the same way.)",
             acts: Vec::new,
-            check: |seen| {
-                let leader = seen.now.leader().map(|leader| leader.id);
-                let newer = seen.now.leader_epoch() > seen.before.leader_epoch();
-                when(
-                    leader.is_some_and(|leader| leader != OLD) && newer,
-                    || {
-                        format!(
-                            "Broker {} leads in leader epoch {}; broker 1 believes in epoch {}.",
-                            leader.unwrap_or(0),
-                            seen.now.leader_epoch(),
-                            seen.before.leader_epoch()
-                        )
-                    },
-                    "another leader in a later leader epoch",
-                )
-            },
+            check: first_leader_is_replaced,
         },
         Step {
             title: "Two histories",
@@ -98,13 +83,12 @@ pub(super) static LESSON: Lesson = Lesson {
                         broker.tail.iter().any(|r| r.value.starts_with("clean"))
                     })
                 });
-                let refused = seen
-                    .produced
-                    .iter()
-                    .any(|produced| produced.is_refused_with("NOT_LEADER_OR_FOLLOWER"));
+                let refused = seen.produced.iter().any(|produced| {
+                    produced.is_refused_with("NOT_LEADER_OR_FOLLOWER") || produced.is_disconnected()
+                });
                 when(
                     clean && refused,
-                    || "Broker 1 answers NOT_LEADER_OR_FOLLOWER.".to_owned(),
+                    || "Brokers 2 and 3 have the new records, and broker 1 takes none.".to_owned(),
                     "two new records on brokers 2 and 3, and an error from broker 1",
                 )
             },

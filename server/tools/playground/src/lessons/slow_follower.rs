@@ -1,7 +1,7 @@
 //! A slow follower leaves the ISR after `replica.lag.time.max.ms`, however many records it is behind. It then no longer
 //! delays commits, and rejoins when it has caught up.
 
-use super::{Lesson, Step, when};
+use super::{Lesson, Step, isr_is, when};
 use crate::action::Action;
 
 const SLOW: i32 = 3;
@@ -44,14 +44,7 @@ pub(super) static LESSON: Lesson = Lesson {
                     slow: true,
                 }]
             },
-            check: |seen| {
-                let isr = seen.now.isr();
-                when(
-                    !isr.is_empty() && !isr.contains(&SLOW),
-                    || "ISR {1, 2}.".to_owned(),
-                    "broker 3 to leave the ISR",
-                )
-            },
+            check: |seen| isr_is(seen, &[1, 2]),
         },
         Step {
             title: "The others go on without it",
@@ -89,13 +82,7 @@ pub(super) static LESSON: Lesson = Lesson {
                     slow: false,
                 }]
             },
-            check: |seen| {
-                when(
-                    seen.now.isr().len() == 3,
-                    || "ISR {1, 2, 3} again.".to_owned(),
-                    "broker 3 in the ISR",
-                )
-            },
+            check: |seen| isr_is(seen, &[1, 2, 3]),
         },
         Step {
             title: "All logs are the same",

@@ -1,6 +1,6 @@
 //! When no replica is known to have every committed record, the controller compares the logs before it elects.
 
-use super::{Lesson, Step, nobody_leads, only_first_is_in_sync, produce, when};
+use super::{Lesson, Step, isr_is, nobody_leads, produce, when};
 use crate::action::Action;
 
 pub(super) static LESSON: Lesson = Lesson {
@@ -28,7 +28,7 @@ pub(super) static LESSON: Lesson = Lesson {
             title: "Broker 3 crashes",
             text: "Broker 3 is killed too. Broker 1 is the last in-sync replica.",
             acts: || vec![Action::Kill { broker: 3 }],
-            check: only_first_is_in_sync,
+            check: |seen| isr_is(seen, &[1]),
         },
         Step {
             title: "The leader is lost, the others return",

@@ -13,10 +13,13 @@ async function act(action) {
     const answer = await fetch('/control', {
       method: 'POST', body: JSON.stringify(action), headers: {'X-Playground-Token': token},
     });
-    if (!answer.ok) notice((await answer.text()).trim());
+    if (answer.ok) return;
+    notice((await answer.text()).trim());
   } catch {
     notice('The playground does not answer.');
   }
+  // A setting that was refused goes back to its value.
+  draw(shownRows);
 }
 
 const nodes = [[1, 'broker 1'], [2, 'broker 2'], [3, 'broker 3'], [3001, 'controller']];
@@ -31,8 +34,13 @@ function linkRow({from, name, cuts}) {
 function show(id, value) {
   const control = byId(id);
   if (document.activeElement === control && control.matches(':active')) return;
-  if (control.type === 'checkbox') control.checked = value;
-  else if ([...control.options].some(option => option.value === String(value))) control.value = String(value);
+  if (control.type === 'checkbox') {
+    control.checked = value;
+    return;
+  }
+  // Another tool may have set a value that the page does not offer.
+  if (![...control.options].some(option => option.value === String(value))) control.append(h('option', {disabled: true}, String(value)));
+  control.value = String(value);
 }
 
 function drawControls(settings, links) {
@@ -50,6 +58,24 @@ const produce = count => {
   return act({do: 'produce', count, to: to ? Number(to) : null});
 };
 
+function beginLesson(name) {
+  const isEmpty = shownRows.size > 0 && logEnd(shownRows) === 0;
+  if (isEmpty || confirm('A script begins with a new topic. Delete the current topic and its records?')) act({do: 'lesson', name});
+}
+
+const eventsUrl = `/events?token=${encodeURIComponent(token)}`;
+
+/** Asks why the stream of events is refused, which an EventSource does not tell. */
+async function explainRefusal() {
+  try {
+    const answer = await fetch(eventsUrl);
+    if (answer.ok) await answer.body.cancel();
+    else notice((await answer.text()).trim());
+  } catch {
+    notice('The playground does not answer.');
+  }
+}
+
 byId('links-head').append(h('tr', null, h('th', {scope: 'col'}, 'From \\ to'), nodes.map(([, name]) => h('th', {scope: 'col'}, name))));
 byId('produce-1').addEventListener('click', () => produce(1));
 byId('produce-5').addEventListener('click', () => produce(5));
@@ -60,12 +86,14 @@ byId('unclean').addEventListener('change', event => act({do: 'unclean', on: even
 byId('elect').addEventListener('click', () => act({do: 'elect'}));
 byId('heal').addEventListener('click', () => act({do: 'heal'}));
 byId('leave').addEventListener('click', () => act({do: 'leave'}));
-byId('next').addEventListener('click', event => {
-  if (event.target.getAttribute('aria-disabled') === 'true') return;
-  const {does, lesson} = event.target.dataset;
-  act(does === 'lesson' ? {do: 'lesson', name: lesson} : {do: does});
+byId('next').addEventListener('click', () => {
+  const {action} = stageOf(shownRows.get('lesson'));
+  if (action) act(action);
 });
 for (const button of document.querySelectorAll('#lessons button')) {
-  button.addEventListener('click', () => act({do: 'lesson', name: button.dataset.lesson}));
+  button.addEventListener('click', () => beginLesson(button.dataset.lesson));
 }
-follow(`/events?token=${encodeURIComponent(token)}`, draw, showState);
+follow(eventsUrl, draw, state => {
+  showState(state);
+  if (state === 'lost') explainRefusal();
+});

@@ -90,7 +90,7 @@ function drawLane(broker, links, last) {
   // A cut link to a fully isolated broker is shown only in that broker's lane.
   const cuts = links.filter(link => link.cut && (link.from === id || link.to === id)
     && (isolated || !isCutOff(links, link.from === id ? link.to : link.from))).length;
-  const {tail, epochs, console, process, ...facts} = broker;
+  const {tail, console, process, ...facts} = broker;
   const [head, log, foot] = item.children;
   keyed(head, [[0, {broker: {...facts, process}, isolated, cuts, slow}]], who);
   keyed(log, broker.role === 'none' && !tail.length ? [] : [[0, {broker: {id, tail, log_end_offset: facts.log_end_offset, high_watermark: facts.high_watermark}, last}]],
@@ -112,72 +112,79 @@ function summary(partition) {
   ];
 }
 
-const stepSigns = {done: '✓', running: '…', failed: '✕', 'to do': '○'};
+const stepSigns = {done: '✓', running: '…', stuck: '✕', 'to do': '○'};
 
 function stepItem({step, current}) {
-  const shown = current || step.state === 'running' || step.state === 'failed';
-  return h('li', {class: `${step.state}${shown ? ' current' : ''}`, 'aria-current': shown ? 'step' : null},
+  return h('li', {class: `${step.state}${current ? ' current' : ''}`, 'aria-current': current ? 'step' : null},
     h('span', {class: 'sign', 'aria-hidden': 'true'}, stepSigns[step.state]),
     h('b', null, step.title, h('span', {class: 'hidden'}, ` (${step.state})`)),
-    shown ? h('p', null, step.text) : null,
+    current || step.state === 'done' ? h('p', null, step.text) : null,
     step.seen ? h('p', {class: 'seen'}, step.seen) : null);
 }
 
 let revealedStep = null;
 
-/** Scrolls the list to the current step when that changes, and otherwise leaves the scrolling to the reader. */
+/**
+ * Scrolls the list when the current step changes, and otherwise leaves the scrolling to the reader. Until that step
+ * runs, the step before it stays in view with its result, as far as that leaves room for the current step's title.
+ */
 function revealCurrentStep() {
   const list = byId('steps'), step = list.querySelector('.current');
   if (step === revealedStep) return;
   revealedStep = step;
-  if (step) list.scrollTop = Math.min(step.offsetTop, step.offsetTop + step.offsetHeight - list.clientHeight);
+  if (!step) return;
+  const toShow = element => element.offsetTop + element.offsetHeight - list.clientHeight;
+  const first = step.matches('.done + .to.do') ? step.previousElementSibling : step;
+  list.scrollTop = Math.max(Math.min(first.offsetTop, toShow(step)), toShow(step.querySelector('b')));
+}
+
+/** What the page says at a stage of the lesson, and the label and action of its button. Without an action it waits. */
+function stageOf({stage, detail, steps, at, name}) {
+  const next = `Next: ${steps[at]?.title}`, again = {label: 'Start again', action: {do: 'lesson', name}};
+  return {
+    preparing: {text: 'Preparing the cluster: all brokers up, all links restored, a new topic …', label: next},
+    'not ready': {text: `The cluster is not ready: ${detail}`, ...again},
+    ready: {text: '', label: next, action: {do: 'next'}},
+    running: {text: `Waiting for: ${detail}`, label: next},
+    stuck: {text: detail, ...again},
+    finished: {text: '✓ Done: every step was checked against the brokers.', label: 'Back to the scripts', action: {do: 'leave'}},
+    leaving: {text: 'Leaving: all brokers up, all links restored, a new topic with your settings …', label: 'Back to the scripts'},
+  }[stage];
 }
 
 function drawLesson(lesson) {
   byId('lessons').hidden = Boolean(lesson);
   byId('lesson').hidden = !lesson;
-  byId('leave').hidden = !lesson;
+  byId('leave').hidden = !lesson || lesson.stage === 'leaving';
   if (!lesson) return;
   say(byId('lesson-title'), lesson.title);
   say(byId('lesson-about'), lesson.about);
-  keyed(byId('steps'), lesson.steps.map((step, at) => [at, {
-    step,
-    // The current step is the next one to run, or the last one once the lesson has finished.
-    current: at === lesson.at && lesson.stage !== 'preparing' || lesson.finished && at === lesson.steps.length - 1,
-  }]), stepItem);
-  const details = {
-    preparing: 'Preparing the cluster: all brokers up, all links restored, a new topic …',
-    'not ready': `The cluster is not ready: ${lesson.detail}`,
-    ready: lesson.finished ? '✓ Done: every step was checked against the brokers.' : '',
-    running: `Waiting for: ${lesson.detail}`,
-    failed: `The step did not complete. It stopped at: ${lesson.detail}`,
-  };
-  say(byId('lesson-detail'), details[lesson.stage]);
-  const next = byId('next');
-  const title = lesson.steps[lesson.at] && lesson.steps[lesson.at].title;
+  const {text, label, action} = stageOf(lesson);
+  say(byId('lesson-detail'), text);
+  say(byId('next'), label);
   // aria-disabled instead of disabled, so that the button keeps the keyboard focus.
-  next.setAttribute('aria-disabled', String(lesson.stage === 'preparing' || lesson.stage === 'running'));
-  next.hidden = false;
-  if (lesson.finished) say(next, 'Back to the scripts');
-  else if (lesson.stage === 'failed' || lesson.stage === 'not ready') say(next, 'Try again');
-  else say(next, `Next: ${title}`);
-  next.dataset.lesson = lesson.name;
-  next.dataset.does = lesson.finished ? 'leave' : lesson.stage === 'not ready' ? 'lesson' : 'next';
+  byId('next').setAttribute('aria-disabled', String(!action));
+  // The current step is the next one to run, or the last one once the lesson has finished.
+  const current = lesson.stage === 'preparing' ? null : Math.min(lesson.at, lesson.steps.length - 1);
+  keyed(byId('steps'), lesson.steps.map((step, at) => [at, {step, current: at === current}]), stepItem);
   revealCurrentStep();
 }
 
-const producedSigns = {ok: ['good', '✓'], sent: ['', '→'], refused: ['bad', '✕'], failed: ['warn', '?']};
+const producedSigns = {
+  waiting: ['info', '…'], ok: ['good', '✓'], sent: ['', '→'], refused: ['bad', '✕'], failed: ['warn', '?'], lost: ['bad', '✕'],
+};
 
 function producedItem(row) {
   const [kind, sign] = producedSigns[row.kind];
   const what = row.count > 1 ? `${row.first} +${row.count - 1}` : row.first;
   return h('li', {class: row.kind}, h('span', {class: 'mono'}, what),
-    h('span', {class: 'quiet'}, `${row.broker === null ? 'nobody' : `broker ${row.broker}`}, acks=${row.acks}`), badge(kind, sign, row.text));
+    h('span', {class: 'quiet'}, `${row.broker === null ? 'nobody' : `broker ${row.broker}`}, acks=${row.acks}`), badge(kind, sign, row.text),
+    row.written === null ? null : h('span', {class: 'quiet'}, `written at offset ${row.written}`));
 }
 
 const eventKinds = {
   control: ['', '▸'], leader: ['info', '★'], follower: ['', '↳'], isr: ['good', '◉'], 'high watermark': ['good', '≈'],
-  fenced: ['warn', '⊘'], truncated: ['bad', '✂'], refused: ['bad', '✕'],
+  fenced: ['warn', '⊘'], truncated: ['bad', '✂'], lost: ['bad', '✕'], refused: ['bad', '✕'],
 };
 
 function eventItem(row) {
@@ -188,17 +195,24 @@ function eventItem(row) {
     row.rule ? h('span', {class: 'rule'}, row.rule) : null);
 }
 
+/** The rows that the page shows. */
+let shownRows = new Map();
+
+/** The highest log end offset among the brokers. */
+const logEnd = rows => Math.max(0, ...rowsOf(rows, 'broker/').map(([, broker]) => broker.log_end_offset || 0));
+
 function draw(rows) {
+  shownRows = rows;
   const partition = rows.get('partition'), settings = rows.get('settings');
   if (!partition || !settings) return;
   const links = rows.get('links');
   const brokers = rowsOf(rows, 'broker/').map(([, row]) => row);
-  const last = Math.max(...brokers.map(broker => broker.log_end_offset || 0));
+  const last = logEnd(rows);
   say(byId('topic'), `${partition.topic}-0`);
   keyed(byId('summary'), [[0, partition]], row => h('span', {class: 'facts'}, summary(row)));
   for (const broker of brokers) drawLane(broker, links, last);
   drawLesson(rows.get('lesson'));
-  const produced = rowsOf(rows, 'produced/').reverse().slice(0, 12);
+  const produced = rowsOf(rows, 'produced/').reverse();
   byId('no-produced').hidden = produced.length > 0;
   keyed(byId('produced'), produced, producedItem);
   keyed(byId('events'), rowsOf(rows, 'event/').reverse().slice(0, 80), eventItem);

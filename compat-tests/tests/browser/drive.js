@@ -1,19 +1,9 @@
 // The playground and its consoles: `node drive.js SCENARIO URL CONSOLE_URL`.
 'use strict';
 const {DESKTOP, LAPTOP, PHONE, check, checkAccess, checkContrast, checkWholeWords, click, close, open, run, screenshot, seen, shows, until} = require('./browser');
+const {control, isrIs, leaderIs} = require('./playground');
 
 const [scenario, url, consoleUrl] = process.argv.slice(2);
-
-async function control(page, action) {
-  const answer = await page.evaluate(async body => {
-    const answer = await fetch('/control', {method: 'POST', body, headers: {'X-Playground-Token': token}});
-    return `${answer.status} ${await answer.text()}`;
-  }, JSON.stringify(action));
-  check(answer.startsWith('200 '), `${JSON.stringify(action)}: ${answer}`);
-}
-
-const isrIs = isr => [...document.querySelectorAll('#summary .badge')].some(badge => badge.textContent === `ISR {${isr}}`);
-const leaderIs = broker => document.querySelector(`.lane.leader[data-broker="${broker}"]`) !== null;
 
 /** The first element of each selector is wholly visible without scrolling: it is in the window, and nothing clips or covers it. */
 async function checkAboveTheFold(page, ...selectors) {
@@ -128,7 +118,7 @@ const scenarios = {
     await click(page, '[aria-label="Kill broker 3"]');
     await until(page, 'two in sync once more', isrIs, '1, 2');
     await click(page, '#produce-1');
-    await until(page, 'an acknowledgement by two', () => document.querySelector('#produced li').className === 'ok');
+    await until(page, 'an acknowledgement by two', () => document.querySelector('#produced li').matches('.ok'));
     await click(page, '[aria-label="Kill broker 2"]');
     await until(page, 'one in sync once more', isrIs, '1');
     await click(page, '[aria-label="Kill broker 1"]');
@@ -154,7 +144,7 @@ const scenarios = {
   /** Every guided script, by its buttons, to its end. */
   async lessons(browser) {
     const page = await open(browser, url, LAPTOP);
-    const lessons = await page.$$eval('[data-lesson]', buttons => buttons.map(button => button.dataset.lesson).filter(Boolean));
+    const lessons = await page.$$eval('[data-lesson]', buttons => buttons.map(button => button.dataset.lesson));
     check(lessons.length === 11, `eleven scripts, not ${lessons.length}`);
     for (const lesson of lessons) {
       await click(page, `#lessons [data-lesson="${lesson}"]`);
@@ -172,8 +162,8 @@ const scenarios = {
         await checkAboveTheFold(page, '#produce-1', '#steps .current b', '#next');
         await click(page, '#next');
         await until(page, `${lesson}: ${label}`, done => document.querySelectorAll('#steps .done').length === done
-          || document.querySelector('#steps .failed'), step);
-        const failed = await page.evaluate(() => document.querySelector('#steps .failed') && document.getElementById('lesson').innerText);
+          || document.querySelector('#steps .stuck'), step);
+        const failed = await page.evaluate(() => document.querySelector('#steps .stuck') && document.getElementById('lesson').innerText);
         check(!failed, `${lesson} failed:\n${failed}`);
         if (lesson === 'network-partition' && step === 4) await screenshot(page, 'playground-lesson');
         if (lesson === 'epoch-fencing' && step === steps) {

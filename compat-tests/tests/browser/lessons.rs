@@ -1,5 +1,6 @@
-//! What a guided script leaves behind. `pages` runs each of them in the browser.
+//! What a guided script leaves behind, and that it bears pauses. `pages` runs each of them in the browser.
 
+use std::thread;
 use std::time::Duration;
 
 use compat_tests::http::get;
@@ -9,6 +10,22 @@ use serde_json::{Value, json};
 use crate::support::Playground;
 
 const PATIENCE: Duration = Duration::from_secs(90);
+/// The scripts, with their numbers of steps.
+const SCRIPTS: [(&str, usize); 11] = [
+    ("high-watermark", 4),
+    ("slow-follower", 5),
+    ("leader-crash", 6),
+    ("network-partition", 5),
+    ("epoch-fencing", 6),
+    ("min-isr", 9),
+    ("after-append", 2),
+    ("epoch-truncation", 6),
+    ("eligible-replicas", 4),
+    ("unclean-recovery", 4),
+    ("follower-fetch", 4),
+];
+/// How many pauses one playground sits through. A longer script is shared among several, which keeps the test short.
+const MAX_PAUSES: usize = 3;
 const NEXT: &str = r#"{"do":"next"}"#;
 const LEAVE: &str = r#"{"do":"leave"}"#;
 
@@ -21,10 +38,10 @@ fn until_ready(playground: &Playground) -> Value {
     eventually(PATIENCE, "the lesson is ready for a step", || {
         let lesson = playground.rows()["lesson"].take();
         assert!(
-            lesson["stage"] != "failed" && lesson["stage"] != "not ready",
+            lesson["stage"] != "stuck" && lesson["stage"] != "not ready",
             "{lesson}"
         );
-        (lesson["stage"] == "ready").then_some(lesson)
+        (lesson["stage"] == "ready" || lesson["stage"] == "finished").then_some(lesson)
     })
 }
 
@@ -35,6 +52,60 @@ fn run_steps(playground: &Playground, name: &str, count: usize) -> Value {
         playground.act(NEXT);
     }
     until_ready(playground)
+}
+
+/// Runs a script to its end, and pauses after each of the steps `paused`, which count from 1.
+fn run_with_pauses(
+    playground: &Playground,
+    script: (&str, usize),
+    paused: &[usize],
+    pause: Duration,
+) {
+    let (name, steps) = script;
+    let mut lesson = run_steps(playground, name, 0);
+    for step in 1..=steps {
+        playground.act(NEXT);
+        lesson = until_ready(playground);
+        if paused.contains(&step) {
+            thread::sleep(pause);
+        }
+    }
+    assert_eq!(lesson["stage"], "finished", "{lesson}");
+}
+
+#[test]
+fn every_script_bears_pauses_of_5_seconds() {
+    let playground = Playground::start();
+    let headers = [("Host", &*format!("127.0.0.1:{}", playground.port))];
+    let page = playground.ask(
+        "GET",
+        &format!("/?token={}", playground.token),
+        &headers,
+        "",
+    );
+    assert_eq!(page.body.matches("data-lesson=").count(), SCRIPTS.len());
+    for script in SCRIPTS {
+        let paused = Vec::from_iter(1..script.1);
+        run_with_pauses(&playground, script, &paused, Duration::from_secs(5));
+    }
+}
+
+#[test]
+fn every_script_bears_pauses_of_130_seconds() {
+    thread::scope(|scope| {
+        for script in SCRIPTS {
+            for paused in Vec::from_iter(1..script.1)
+                .chunks(MAX_PAUSES)
+                .map(<[_]>::to_vec)
+            {
+                // They start one after the other, since all at once would starve each other's heartbeats.
+                let playground = Playground::start();
+                scope.spawn(move || {
+                    run_with_pauses(&playground, script, &paused, Duration::from_secs(130))
+                });
+            }
+        }
+    });
 }
 
 #[track_caller]
@@ -78,7 +149,7 @@ fn leaving_at_any_stage_restores_the_users_settings_and_removes_the_faults() {
     // While a write waits on a connection that the restart of its broker closes.
     run_steps(&playground, "after-append", 0);
     playground.act(NEXT);
-    std::thread::sleep(Duration::from_millis(1500));
+    thread::sleep(Duration::from_millis(1500));
     playground.act(LEAVE);
     assert_restored(&playground, &settings);
 
@@ -86,13 +157,13 @@ fn leaving_at_any_stage_restores_the_users_settings_and_removes_the_faults() {
     playground.act(LEAVE);
     assert_restored(&playground, &settings);
 
-    // After a change of lessons, and a step that has failed because its broker is already down.
+    // After a change of lessons, and a step that is stuck because the broker that is to lead is down.
     run_steps(&playground, "slow-follower", 1);
     run_steps(&playground, "epoch-truncation", 2);
-    playground.act(r#"{"do":"kill","broker":1}"#);
+    playground.act(r#"{"do":"kill","broker":2}"#);
     playground.act(NEXT);
-    eventually(PATIENCE, "the step fails", || {
-        (playground.rows()["lesson"]["stage"] == "failed").then_some(())
+    eventually(PATIENCE, "the step is stuck", || {
+        (playground.rows()["lesson"]["stage"] == "stuck").then_some(())
     });
     playground.act(LEAVE);
     assert_restored(&playground, &settings);
@@ -103,7 +174,7 @@ fn the_brokers_themselves_refuse_the_stale_fetch_of_the_lesson_on_fencing() {
     let playground = Playground::start();
     let settings = playground.rows()["settings"].take();
     let lesson = run_steps(&playground, "epoch-fencing", 6);
-    assert_eq!(lesson["finished"], true, "{lesson}");
+    assert_eq!(lesson["stage"], "finished", "{lesson}");
     let metrics = get(("127.0.0.1", playground.port + 8), "/metrics")
         .unwrap()
         .body;

@@ -71,8 +71,8 @@ type Results = Result<Vec<CreatableTopicResult>, ChannelError>;
 /// A creation that has begun.
 #[derive(Debug, Clone)]
 struct InFlight {
-    /// Closed when the creation has ended.
-    ended: watch::Receiver<()>,
+    /// Changes when the creation has ended, to the topics that it has made.
+    ended: watch::Receiver<HashSet<String>>,
     deadline: Instant,
 }
 
@@ -96,14 +96,21 @@ impl AutoTopicCreation {
     }
 
     /// Begins at once to make those of the topics that are not being made already. Failures are logged. The future
-    /// completes when each topic is in this node's metadata, was refused, or takes too long.
-    pub fn create_and_wait(&self, names: &[&str]) -> impl Future<Output = ()> + use<> {
+    /// completes when each topic is in this node's metadata, was refused, or takes too long. It gives those that were
+    /// made on demand: the controller may have had a topic that this node's metadata lacked.
+    pub fn create_and_wait(&self, names: &[&str]) -> impl Future<Output = Vec<String>> + use<> {
         let creations = self.begin(names, |this, new| async move { this.create(&new).await });
+        let names = Vec::from_iter(names.iter().map(|&name| name.to_owned()));
         async move {
-            for mut creation in creations {
+            let mut made = Vec::new();
+            for (name, mut creation) in names.into_iter().zip(creations) {
                 // The caller finds the outcome in the metadata.
                 let _ = timeout_at(creation.deadline, creation.ended.changed()).await;
+                if creation.ended.borrow().contains(&name) {
+                    made.push(name);
+                }
             }
+            made
         }
     }
 
@@ -162,7 +169,7 @@ impl AutoTopicCreation {
     where
         F: Future<Output = Results> + Send + 'static,
     {
-        let (running, ended) = watch::channel(());
+        let (running, ended) = watch::channel(HashSet::new());
         // Counted from the creation's start, so that a controller that is away does not delay every request.
         let deadline = clock::now() + CONTROLLER_WAIT;
         let own = InFlight { ended, deadline };
@@ -180,14 +187,19 @@ impl AutoTopicCreation {
             let (this, new) = (self.clone(), Arc::from(new));
             let creation = create(self.clone(), Arc::clone(&new));
             task::spawn(async move {
-                this.complete(&new, creation.await, deadline).await;
-                drop(running);
+                running.send_replace(this.complete(&new, creation.await, deadline).await);
             });
         }
         creations
     }
 
-    async fn complete(&self, names: &[String], results: Results, deadline: Instant) {
+    /// Ends a creation, and returns the topics that it has made.
+    async fn complete(
+        &self,
+        names: &[String],
+        results: Results,
+        deadline: Instant,
+    ) -> HashSet<String> {
         let mut results = results.unwrap_or_else(|error| {
             tracing::warn!(topics = ?names, %error, "automatic topic creation failed");
             Vec::new()
@@ -199,6 +211,8 @@ impl AutoTopicCreation {
         for name in names {
             in_flight.remove(name);
         }
+        let made = results.iter().filter(|result| result.error_code == 0);
+        made.map(|result| result.name.to_string()).collect()
     }
 
     async fn until_arrived(&self, results: &[CreatableTopicResult], deadline: Instant) {

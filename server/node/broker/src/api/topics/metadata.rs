@@ -63,13 +63,12 @@ pub(super) fn handle(
     if unknown.is_empty() {
         return answer_after_failover(part, ctx, request, &response);
     }
-    for name in &unknown {
-        ctx.record(About::topic(name), What::AutoCreated, "");
-    }
     let created = part.auto_topics.create_and_wait(&unknown);
     let (part, ctx) = (Arc::clone(part), ctx.clone());
     Reply::Parked(Box::pin(async move {
-        part.stop.until_set(created).await;
+        for name in part.stop.until_set(created).await.unwrap_or_default() {
+            ctx.record(About::topic(&name), What::AutoCreated, "");
+        }
         answer(&ctx, &request, &describe(&part, &ctx, &request))
     }))
 }

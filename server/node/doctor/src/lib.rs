@@ -88,9 +88,9 @@ pub fn examine(reports: &[Report], scope: &Scope) -> Examination {
     let (findings, others): (Vec<_>, Vec<_>) =
         (without_crowds(&findings).into_iter()).partition(|it| scope.includes(it, reports));
     Examination {
-        findings: outages::put_first(findings),
+        findings: outages::put_first(findings, scope.topic.as_deref()),
         remarks,
-        others: outages::put_first(others),
+        others: outages::put_first(others, None),
     }
 }
 

@@ -274,8 +274,19 @@ fn of_topic(cluster: &Cluster<'_>, outage: &TopicOutage) -> Option<Finding> {
 }
 
 /// Moves the outages to the front, since they cause other findings. One lost broker can take thousands of topics with
-/// it, so the last topic that is named stands for the rest.
-pub(crate) fn put_first(findings: Vec<Finding>) -> Vec<Finding> {
+/// it, so the last topic that is named stands for the rest. If a topic is `asked` about, other topics come last.
+pub(crate) fn put_first(findings: Vec<Finding>, asked: Option<&str>) -> Vec<Finding> {
+    let (elsewhere, own): (Vec<_>, Vec<_>) = findings.into_iter().partition(|finding| {
+        let topics = finding.about.topic.as_deref().zip(asked);
+        finding.cause.is_outage() && topics.is_some_and(|(topic, asked)| topic != asked)
+    });
+    [own, elsewhere]
+        .into_iter()
+        .flat_map(outages_first)
+        .collect()
+}
+
+fn outages_first(findings: Vec<Finding>) -> Vec<Finding> {
     let (mut outages, others): (Vec<_>, Vec<_>) = findings
         .into_iter()
         .partition(|finding| finding.cause.is_outage() && finding.severity == Severity::Problem);
@@ -392,6 +403,16 @@ mod tests {
                 .ends_with("2 other topics.")
         );
         assert_eq!(named(&reports, None, Some("g")), ["g"]);
+    }
+
+    #[test]
+    fn a_topic_that_is_asked_about_comes_before_those_of_coordinators() {
+        let reports = [leaderless(1, &[GROUP_METADATA_TOPIC, "t"], None)];
+        assert_eq!(named(&reports, None, None), [GROUP_METADATA_TOPIC, "t"]);
+        assert_eq!(
+            named(&reports, None, Some("t")),
+            ["t", GROUP_METADATA_TOPIC]
+        );
     }
 
     #[test]

@@ -147,7 +147,7 @@ pub(super) fn too_few_replicas(evidence: &Evidence<'_>, event: &Event) -> Option
         return None;
     };
     let subject = format!(
-        "Its writes with acks=all were refused: topic {} has fewer than {min_isr} in-sync replicas in {partitions} of \
+        "Writes with acks=all were refused: topic {} has fewer than {min_isr} in-sync replicas in {partitions} of \
          its partitions.",
         quoted(topic)
     );

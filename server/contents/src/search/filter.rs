@@ -54,6 +54,8 @@ pub(super) struct Condition {
     operand: String,
     /// An operand in quotes is never a number.
     is_number: bool,
+    /// The operand is digits with a comma, and not in quotes.
+    is_ambiguous: bool,
     ignores_case: bool,
 }
 
@@ -93,6 +95,16 @@ impl Filter {
             }
         };
         parse(false).or_else(|_| parse(true))
+    }
+
+    /// The first operand that may be meant as a number, but would be compared as text.
+    pub(super) fn ambiguous_operand(&self) -> Option<&str> {
+        match self {
+            Filter::Any(filters) | Filter::All(filters) => {
+                filters.iter().find_map(Filter::ambiguous_operand)
+            }
+            Filter::One(condition) => condition.is_ambiguous.then_some(&condition.operand),
+        }
     }
 
     /// The values that make the filter hold for `json`, which are none if it does not hold or that is no JSON. `None` if
@@ -223,6 +235,15 @@ fn compare_numbers(one: &str, other: &str) -> Option<Ordering> {
     double(one)?.partial_cmp(&double(other)?)
 }
 
+/// Whether `word` is like `5,000`, `-1,234.50` or `1,5`.
+fn is_digits_with_comma(word: &str) -> bool {
+    let unsigned = word.strip_prefix(['-', '+']).unwrap_or(word);
+    let is_part = |byte: u8| byte.is_ascii_digit() || b",.".contains(&byte);
+    unsigned.starts_with(|first: char| first.is_ascii_digit())
+        && unsigned.contains(',')
+        && unsigned.bytes().all(is_part)
+}
+
 /// Hands on each member of an object with its name, and each element of an array.
 struct Children<F>(F);
 
@@ -289,6 +310,7 @@ impl Parser<'_> {
             path: folded(path, self.ignores_case).into(),
             test,
             is_number: !is_quoted && compare_numbers(&operand, "0").is_some(),
+            is_ambiguous: !is_quoted && is_digits_with_comma(&operand),
             operand: folded(&operand, self.ignores_case).into(),
             ignores_case: self.ignores_case,
         }))

@@ -1,7 +1,7 @@
 //! Whether a record matches a search of the console or of `highwater consume --filter`, and where.
 //!
 //! A search has no modes. A field matches if it contains the text, if it is JSON for which the text holds as a filter, or
-//! if it is the number or the UUID that the text names.
+//! if it is the number or the UUID that the text names. A header also matches as the text `name=value`.
 
 mod filter;
 
@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::str::FromStr;
 
 use highwater_pattern::text::{MAX_MARKS, Text};
-use highwater_storage::record_batch::FieldKind;
+use highwater_storage::record_batch::{FieldKind, Keep};
 use serde::Deserialize;
 use uuid::Uuid;
 
@@ -23,6 +23,16 @@ const MAX_GROWTH_BYTES: usize = 16 << 10;
 const CONTEXT_BYTES: usize = 80;
 /// Confluent's serializers write a zero and a schema's id before JSON.
 const SCHEMA_PREFIX_BYTES: usize = 5;
+/// How many headers a reader keeps to search them as `name=value`, and how many bytes of each name and value.
+const JOINED_HEADERS: usize = 1000;
+const JOINED_HEADER_BYTES: usize = 1024;
+
+/// A filter has an operand such as `5,000`. The comma may group digits, begin a fraction, or be part of a text.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "The filter cannot compare with {0}. Write a number without a comma, such as 5000 or 1.5, or a text in quotes: '{0}'."
+)]
+pub struct AmbiguousNumber(String);
 
 /// Where in a record a search looks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
@@ -32,7 +42,7 @@ pub enum Place {
     Anywhere,
     Key,
     Value,
-    /// Their names and their values.
+    /// Their names and their values, and both as `name=value`.
     Headers,
 }
 
@@ -45,11 +55,15 @@ pub struct Search {
     numbers: Vec<Vec<u8>>,
     /// Bytes that one window shares with the next.
     overlap: usize,
+    /// Whether a match can reach from the name of a header into its value.
+    joins_headers: bool,
     place: Place,
 }
 
 impl Search {
-    pub fn new(text: &[u8], ignores_case: bool, place: Place) -> Self {
+    /// # Errors
+    /// When `text` is a filter whose result would mislead.
+    pub fn new(text: &[u8], ignores_case: bool, place: Place) -> Result<Self, AmbiguousNumber> {
         let words = str::from_utf8(text).unwrap_or_default();
         fn bytes<T: FromStr, const N: usize>(
             words: &str,
@@ -71,14 +85,28 @@ impl Search {
             Ok(filter) => (Some(filter), None),
             Err(cause) => (None, resembles_filter(words).then_some(cause)),
         };
-        Search {
+        if let Some(operand) = filter.as_ref().and_then(Filter::ambiguous_operand) {
+            return Err(AmbiguousNumber(operand.to_owned()));
+        }
+        Ok(Search {
             text: Text::new(text, ignores_case),
             filter,
             slip,
             numbers: numbers.into_iter().flatten().collect(),
             overlap: text.len() + MAX_GROWTH_BYTES,
+            joins_headers: text.contains(&b'=')
+                && [Place::Anywhere, Place::Headers].contains(&place),
             place,
+        })
+    }
+
+    /// `keep`, and what [`Searcher::take_header`] needs of a record.
+    pub fn widen(&self, mut keep: Keep) -> Keep {
+        if self.joins_headers {
+            keep.headers = keep.headers.max(JOINED_HEADERS);
+            keep.header_bytes = keep.header_bytes.max(JOINED_HEADER_BYTES);
         }
+        keep
     }
 
     /// What to tell a user whose text looks like a condition, but is none.
@@ -161,6 +189,18 @@ impl<'a> Searcher<'a> {
             window.drain(..window.len() - if is_last { 0 } else { self.search.overlap });
             self.window = window;
         }
+    }
+
+    /// Looks at the beginning of a header as lists show it. Its name and its value are [taken](Self::take) as fields too.
+    pub fn take_header(&mut self, name: &[u8], value: Option<&[u8]>) {
+        if !self.search.joins_headers || !self.matches.header.is_empty() {
+            return;
+        }
+        let value = value.unwrap_or(b"null");
+        let start = &value[..value.len().min(JOINED_HEADER_BYTES)];
+        let joined = [name, b"=", start].concat();
+        let marks = self.search.text.find(&joined, false, &mut self.normal);
+        self.matches.header = excerpt(&joined, marks, (false, start.len() < value.len()));
     }
 
     fn look(&mut self, kind: FieldKind, bytes: &[u8], is_last: bool) {
@@ -264,7 +304,7 @@ mod tests {
 
     /// The value comes in pieces, as from a compressed batch.
     fn search(text: &str, value: &[u8], piece_bytes: usize) -> Option<Matches> {
-        let search = Search::new(text.as_bytes(), true, Place::Anywhere);
+        let search = Search::new(text.as_bytes(), true, Place::Anywhere).unwrap();
         let (mut searcher, count) = (Searcher::new(&search), value.len().div_ceil(piece_bytes));
         for (index, piece) in value.chunks(piece_bytes).enumerate() {
             searcher.take(FieldKind::Value, piece, index + 1 == count);
@@ -323,6 +363,45 @@ mod tests {
             search("level=warn", b"at=1 level=WARN", 99).unwrap().value[1],
             "level=WARN"
         );
+    }
+
+    #[test]
+    fn digits_with_a_comma_are_refused_unless_they_are_quoted_or_no_operand() {
+        let is_refused = |text: &str| Search::new(text.as_bytes(), true, Place::Anywhere).is_err();
+        for text in ["a > 5,000", "a = x or (b<-1,234.50)", "a=1,5&&b=2"] {
+            assert!(is_refused(text), "{text}");
+        }
+        for text in [
+            "a > '5,000'",
+            "a = x,1",
+            "a = 1,x",
+            "a = ,",
+            "5,000",
+            "a = 1,5 b",
+        ] {
+            assert!(!is_refused(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_header_is_found_as_lists_show_it() {
+        let found = |text: &str, place, value: Option<&[u8]>| {
+            let search = Search::new(text.as_bytes(), true, place).unwrap();
+            let mut searcher = Searcher::new(&search);
+            searcher.take_header(b"source", value);
+            searcher.finish().map(|matches| matches.header.join("|"))
+        };
+        let web = Some(&b"website"[..]);
+        assert_eq!(
+            found("Source=web", Place::Headers, web).unwrap(),
+            "|source=web|site"
+        );
+        assert_eq!(
+            found("source=null", Place::Anywhere, None).unwrap(),
+            "|source=null|"
+        );
+        assert_eq!(found("source=app", Place::Anywhere, web), None);
+        assert_eq!(found("source=web", Place::Value, web), None);
     }
 
     #[test]

@@ -147,6 +147,7 @@ impl Batch {
         let (mut searcher, mut is_first) = (search.map(Searcher::new), true);
         let decoding = decoding.filter(|_| !self.fetched.header.is_control());
         let needed = decoding.map_or(keep, |_| decoding::widen(keep));
+        let needed = search.map_or(needed, |search| search.widen(needed));
         while let Some((offset, timestamp)) =
             reader.advance()?.filter(|(offset, _)| *offset < range.end)
         {
@@ -166,7 +167,13 @@ impl Batch {
                     searcher.take(kind, piece, is_last);
                 }
             })?;
-            let matches = searcher.as_mut().and_then(Searcher::finish);
+            let matches = searcher.as_mut().and_then(|searcher| {
+                for header in &record.headers {
+                    let [name, value] = header.each_ref().map(|it| Some(&*it.as_ref()?.start));
+                    searcher.take_header(name.unwrap_or_default(), value);
+                }
+                searcher.finish()
+            });
             if search.is_some() && matches.is_none() && decoding.is_none() {
                 continue;
             }
@@ -175,7 +182,7 @@ impl Batch {
             if search.is_some() && matches == Matches::default() {
                 continue;
             }
-            if decoding.is_some() {
+            if decoding.is_some() || search.is_some() {
                 decoding::narrow(&mut record, keep);
             }
             size += record.header_count * size_of::<RecordHeader>();
@@ -270,7 +277,7 @@ mod tests {
     fn a_search_looks_only_where_it_is_told_to() {
         let batches = chunk(&[data(0, None)], None).batches();
         let finds = |needle: &str, place| {
-            let search = Search::new(needle.as_bytes(), false, place);
+            let search = Search::new(needle.as_bytes(), false, place).unwrap();
             !batches[0]
                 .entries(
                     &(0..1),
@@ -285,6 +292,7 @@ mod tests {
             ("alu", Place::Value),
             ("name", Place::Headers),
             ("text", Place::Headers),
+            ("name=text", Place::Headers),
         ] {
             for other in [Place::Anywhere, Place::Key, Place::Value, Place::Headers] {
                 assert_eq!(
@@ -305,7 +313,7 @@ mod tests {
             builder.append(1, Some(b"the ne"), Some(b"edle"));
             builder.append(1, None, Some(&value));
             let batches = chunk(&[builder.build().unwrap()], None).batches();
-            let search = Search::new(b"the needle", false, Place::Anywhere);
+            let search = Search::new(b"the needle", false, Place::Anywhere).unwrap();
             let found = batches[0].entries(
                 &(0..2),
                 (Some(&search), Keep::default(), None),

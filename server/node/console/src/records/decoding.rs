@@ -106,7 +106,7 @@ impl Decoding {
                     matches.is_too_large |= found.is_too_large;
                     *excerpt = [found.key, found.value].concat();
                 }
-                shorten(json, keep);
+                shorten(json, keep.field_bytes);
             }
             Some(outcome)
         })
@@ -171,16 +171,19 @@ pub(super) fn widen(mut keep: Keep) -> Keep {
     keep
 }
 
-/// Frees what was kept only because of [`widen`].
+/// Frees what was kept only because of [`widen`] or a search.
 pub(super) fn narrow(record: &mut KeptRecord, keep: Keep) {
     record.headers.truncate(keep.headers);
     for field in record.key.iter_mut().chain(&mut record.value) {
-        shorten(field, keep);
+        shorten(field, keep.field_bytes);
+    }
+    for field in record.headers.iter_mut().flatten().flatten() {
+        shorten(field, keep.header_bytes);
     }
 }
 
-fn shorten(field: &mut Field, keep: Keep) {
-    field.start = Bytes::copy_from_slice(&field.start[..field.size.min(keep.field_bytes)]);
+fn shorten(field: &mut Field, max_bytes: usize) {
+    field.start = Bytes::copy_from_slice(&field.start[..field.start.len().min(max_bytes)]);
 }
 
 fn last_header<'a>(record: &'a KeptRecord, name: &str) -> Option<&'a [u8]> {

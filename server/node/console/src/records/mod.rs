@@ -96,7 +96,8 @@ impl Wanted {
     fn search(&self) -> Result<Option<Arc<Search>>> {
         let needle = self.search.as_deref().map(base64::decode).transpose()?;
         let needle = needle.filter(|needle| !needle.is_empty());
-        Ok(needle.map(|needle| Arc::new(Search::new(&needle, self.ignore_case, self.search_in))))
+        let search = needle.map(|needle| Search::new(&needle, self.ignore_case, self.search_in));
+        Ok(search.transpose().map_err(Failure::invalid)?.map(Arc::new))
     }
 }
 

@@ -265,7 +265,7 @@ mod tests {
             let direction = [Direction::Forward, Direction::Backward][random.usize(0..2)];
             let search = random
                 .bool()
-                .then(|| Search::new(b"needle", false, Place::Key));
+                .then(|| Search::new(b"needle", false, Place::Key).unwrap());
             let some_offset = log
                 .records
                 .get(random.usize(0..20))
@@ -318,7 +318,7 @@ mod tests {
             records: Vec::new(),
             end: 200,
         };
-        let search = Search::new(b"a = 1", false, Place::Value);
+        let search = Search::new(b"a = 1", false, Place::Value).unwrap();
         for (direction, records_in_time) in [
             (Direction::Forward, 0),
             (Direction::Forward, 30),

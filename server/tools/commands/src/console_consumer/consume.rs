@@ -110,6 +110,7 @@ pub(crate) async fn run(
     write!(out, "{}", console.deprecations())?;
     let search = arguments.filter.as_ref().filter(|text| !text.is_empty());
     let search = search.map(|text| Search::new(text.as_bytes(), true, Place::Anywhere));
+    let search = search.transpose()?;
     if let Some(warning) = search.as_ref().and_then(Search::warning) {
         warn(&warning);
     }
@@ -279,6 +280,9 @@ impl Selection<'_> {
             if let Some(bytes) = bytes {
                 searcher.take(kind, bytes, true);
             }
+        }
+        for header in &record.headers {
+            searcher.take_header(&header.key, header.value.as_deref());
         }
         let matches = searcher.finish();
         if matches.as_ref().is_some_and(|it| it.is_too_large) {

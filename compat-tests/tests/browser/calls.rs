@@ -134,7 +134,8 @@ fn a_controller_is_called_unreachable_while_it_hangs_and_not_after_its_return() 
                 // A restarted node answers Kafka's requests a moment before its console opens.
                 send(port, "GET /ready", "").status == 200
                     && unreachable(port) == 0
-                    && call(port, "health", &json!({})) == json!({"doubt": null, "findings": []})
+                    && call(port, "health", &json!({}))
+                        == json!({"doubt": null, "findings": [], "unreachable": []})
             };
             ports.iter().all(|(_, port)| is_well(*port)).then_some(())
         });

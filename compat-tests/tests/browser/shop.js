@@ -157,7 +157,7 @@ async function sendingAgain(page) {
       check(headers[0] === headers[1], `the headers of ${topic} @ ${offset} have changed on their way`);
     }
   }
-  for (const [offset, reason] of [[7, 'first 1.0 MiB of a value'], [8, '200 of its 201 headers'], [9, 'first 16.0 KiB of a header']]) {
+  for (const [offset, reason] of [[7, 'first 1.0 MiB of a value'], [8, '200 of its 201 headers']]) {
     await again('tricky', offset);
     await shows(page, '.record .problem', 'cannot be sent again', reason);
   }

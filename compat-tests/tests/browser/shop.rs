@@ -102,7 +102,7 @@ fn with_headers(headers: &[(&str, Option<&[u8]>)]) -> Record {
     }
 }
 
-/// The first seven can be sent again, and the other three exceed a limit each.
+/// The first seven can be sent again, and the other two exceed a limit each.
 fn tricky() -> Vec<Record> {
     let keyed = |key: &[u8], record| Record {
         key: Some(key.into()),
@@ -131,7 +131,6 @@ fn tricky() -> Vec<Record> {
         )),
         value(vec![b'x'; (1 << 20) + 1]),
         with_headers(&[("many", None::<&[u8]>); 201]),
-        with_headers(&[("trace", Some(&[b'x'; (16 << 10) + 1]))]),
     ]
 }
 

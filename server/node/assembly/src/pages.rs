@@ -50,6 +50,9 @@ impl BrokerPages {
 
     /// Notes that all ports of the node are served. Until then the node counts as starting.
     pub fn on_ports_open(&self) {
+        if let Some(node) = self.node.get() {
+            node.console.follow_leaders();
+        }
         self.are_ports_open.store(true, Ordering::Release);
     }
 

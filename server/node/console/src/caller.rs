@@ -29,6 +29,7 @@ use tokio::time::timeout;
 use crate::Shared;
 use crate::failure::{Failure, Result, check};
 use crate::health::{self, PING_TIMEOUT};
+use crate::list_filter::containing;
 
 /// How long the console waits for a broker's answer when it only reads state.
 pub(crate) const OVERVIEW_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -255,7 +256,8 @@ impl<'a> Caller<'a> {
                 Err(failure) => problems.push(failure.text),
             }
         }
-        all.retain(|(_, entry)| name(entry).contains(part));
+        let is_wanted = containing(part);
+        all.retain(|(_, entry)| is_wanted(name(entry)));
         all.sort_by(|(_, one), (_, other)| name(one).cmp(name(other)));
         (all, problems)
     }

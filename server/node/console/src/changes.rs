@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_cluster::{ClusterImage, ResourceType};
+use highwater_cluster::topic_rules::TopicRules;
+use highwater_cluster::{ClusterImage, ResourceType, TopicImage};
 use highwater_controller::authorizer::Resource;
+use highwater_controller::replication_defaults;
 use highwater_host::{clock, random};
 use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_storage::{BrokerId, TopicId};
@@ -22,7 +24,8 @@ use tokio::time::timeout;
 use crate::caller::Caller;
 use crate::failure::{Failure, Result, check, only};
 use crate::groups::{self, Group};
-use crate::offsets::{self, Position};
+use crate::health;
+use crate::offsets::{self, Located, Position};
 use crate::records::{Encoded, NewRecord, same_topic};
 use crate::schemas::is_protected;
 
@@ -38,7 +41,7 @@ const ACKS_ALL: i16 = -1;
 pub(crate) async fn produce(caller: &Caller<'_>, record: NewRecord) -> Result {
     let topic = record.topic.as_str();
     caller.permit(ApiKey::Produce, Resource::Topic(topic))?;
-    let partitions = caller.topic(topic)?.partitions.len();
+    let image = caller.topic(topic)?;
     check_not_protected(caller, topic)?;
     same_topic(caller, topic, record.topic_id.as_deref())?;
     let Encoded {
@@ -51,13 +54,13 @@ pub(crate) async fn produce(caller: &Caller<'_>, record: NewRecord) -> Result {
     }
     let headers = headers.iter();
     let headers = Vec::from_iter(headers.map(|(name, value)| (name.as_bytes(), value.as_deref())));
-    let chosen = partition_of_key(
-        key.as_deref().unwrap_or(&random::u32().to_be_bytes()),
-        partitions,
-    );
-    let partition = record
-        .partition
-        .unwrap_or(chosen.try_into().unwrap_or_default());
+    let partition = match (record.partition, &key) {
+        (Some(partition), _) => partition,
+        (None, Some(key)) => partition_of_key(key, image.partitions.len())
+            .try_into()
+            .unwrap_or_default(),
+        (None, None) => any_writable_partition(caller, image),
+    };
     let mut batch = RecordBatchBuilder::new();
     batch.append_with_headers(clock::now_ms(), key.as_deref(), value.as_deref(), &headers);
     let batch = batch.build().map_err(Failure::invalid)?;
@@ -71,6 +74,19 @@ pub(crate) async fn produce(caller: &Caller<'_>, record: NewRecord) -> Result {
         answer["warnings"] = warnings.into();
     }
     Ok(answer)
+}
+
+/// A random one of the partitions that take a write with `acks=all`. If there is none, the first says why it does not.
+fn any_writable_partition(caller: &Caller<'_>, topic: &TopicImage) -> i32 {
+    let defaults = replication_defaults(&caller.console.node.config.current());
+    let rules = TopicRules::of(&caller.image, topic, &defaults);
+    let answers = |leader| !health::has_failed(&caller.console.pings, leader);
+    let writable = (0..).zip(&topic.partitions).filter(|(_, partition)| {
+        partition.leader.is_some_and(answers) && !rules.is_under_min_isr(partition)
+    });
+    let writable = Vec::from_iter(writable.map(|(number, _)| number));
+    let chosen = (random::u32() as usize).checked_rem(writable.len());
+    chosen.map_or(0, |index| writable[index])
 }
 
 /// A topic to create; the brokers' defaults stand for what is left out.
@@ -227,7 +243,8 @@ pub(crate) async fn plan_offsets(caller: &Caller<'_>, reset: Reset) -> Result {
         offsets::locate(caller, &topic, reset.partition, reset.to, &BTreeMap::new()).await?;
     let rows = located.into_iter().map(|(partition, located)| {
         let committed = group.committed.get(&(Arc::clone(&topic), partition));
-        Ok(json!({"partition": partition, "committed": committed, "offset": located?.offset}))
+        let Located { offset, outside, .. } = located?;
+        Ok(json!({"partition": partition, "committed": committed, "offset": offset, "outside": outside}))
     });
     Ok(json!({"rows": rows.collect::<Result<Vec<_>>>()?}))
 }

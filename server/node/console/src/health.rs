@@ -218,13 +218,18 @@ pub(crate) async fn report(caller: &Caller<'_>) -> Value {
     let node = &caller.console.node;
     let defaults = replication_defaults(&node.config.current());
     // Taken anew, since the pings may have taken seconds.
-    let mut problems = health.problems(&node.controller.image(), &defaults);
+    let image = node.controller.image();
+    let mut problems = health.problems(&image, &defaults);
     problems.extend((node.memory)().problems().map(|text| (WARN, text)));
     let of_registry = caller.console.schemas.get().and_then(|it| it.problem());
     problems.extend(of_registry.map(|text| (BAD, text)));
     let injected = caller.console.injected_faults.get().map(|list| list());
     problems.extend(injected.into_iter().flatten().map(|text| ("info", text)));
-    json!({"doubt": health.doubt(), "findings": problems})
+    let brokers = image.brokers().values();
+    let unreachable = brokers
+        .filter(|broker| health.no_answer(broker.id).is_some())
+        .map(|broker| json!({"id": broker.id.0, "fenced": broker.fenced}));
+    json!({"doubt": health.doubt(), "findings": problems, "unreachable": Vec::from_iter(unreachable)})
 }
 
 #[cfg(test)]

@@ -17,6 +17,8 @@ mod clients;
 mod failure;
 mod groups;
 mod health;
+mod leader_changes;
+mod list_filter;
 mod memory;
 mod metadata;
 mod offsets;
@@ -95,6 +97,7 @@ struct Shared {
     /// Held while the rules run on reports.
     diagnosing: Arc<Mutex<()>>,
     pings: health::LastPings,
+    leader_changes: Arc<parking_lot::Mutex<leader_changes::LeaderChanges>>,
     topic_readers: groups::LastReaders,
     injected_faults: OnceLock<InjectedFaults>,
     schemas: OnceLock<Arc<dyn Schemas>>,
@@ -131,6 +134,7 @@ impl Console {
             reports: Default::default(),
             diagnosing: Arc::default(),
             pings: Default::default(),
+            leader_changes: Arc::default(),
             topic_readers: Default::default(),
             injected_faults: OnceLock::new(),
             schemas: OnceLock::new(),
@@ -143,6 +147,13 @@ impl Console {
     /// The rows of the page of the cluster.
     pub async fn overview(&self, query: &ConsoleQuery) -> Rows {
         overview::rows(&Caller::of_node(&self.0), query).await
+    }
+
+    /// Has the pages show the changes of leaders from now on. To be called once, when the node has started: what it
+    /// replays until then would pass for news.
+    pub fn follow_leaders(&self) {
+        let changes = Arc::clone(&self.0.leader_changes);
+        leader_changes::follow(self.0.node.controller.publisher(), changes);
     }
 
     /// Has every page show these faults. Only the first call counts.

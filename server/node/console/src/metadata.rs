@@ -1,8 +1,10 @@
 //! The rows that come from the metadata. Pure: images and answers in, rows out.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use highwater_cluster::topic_rules::{ReplicationDefaults, TopicRules};
 use highwater_cluster::{BrokerRegistration, ClusterImage, PartitionImage, TopicImage};
 use highwater_config::QuorumVoter;
 use highwater_diagnosis::text::address;
@@ -15,6 +17,8 @@ use serde_json::{Value, json};
 
 use crate::failure::Result;
 use crate::health::Health;
+use crate::leader_changes::LeaderChanges;
+use crate::list_filter::containing;
 
 /// What each broker said of its replicas, or why it said nothing.
 pub(crate) type Answers = BTreeMap<BrokerId, Result<Answer>>;
@@ -22,7 +26,7 @@ pub(crate) type Answers = BTreeMap<BrokerId, Result<Answer>>;
 /// A partition on the page.
 #[derive(Debug, Clone)]
 pub(crate) struct PagePartition {
-    pub(crate) topic: Arc<str>,
+    pub(crate) topic: Arc<TopicImage>,
     pub(crate) number: i32,
     pub(crate) partition: Arc<PartitionImage>,
 }
@@ -64,7 +68,7 @@ impl Page {
             for (number, partition) in (0..).zip(&topic.partitions).filter(|(_, p)| is_wanted(p)) {
                 if page.matching >= skip && page.partitions.len() < PARTITIONS_PER_PAGE {
                     page.partitions.push(PagePartition {
-                        topic: Arc::clone(&topic.name),
+                        topic: Arc::clone(topic),
                         number,
                         partition: Arc::clone(partition),
                     });
@@ -90,9 +94,10 @@ pub(crate) fn matching<'a>(
     text: &'a str,
     with_internal: bool,
 ) -> impl Iterator<Item = &'a Arc<TopicImage>> {
+    let is_wanted = containing(text);
     image
         .topics()
-        .filter(move |topic| (with_internal || !is_hidden(topic)) && topic.name.contains(text))
+        .filter(move |topic| (with_internal || !is_hidden(topic)) && is_wanted(&topic.name))
 }
 
 /// One page of a list, as the calls answer with it.
@@ -118,8 +123,12 @@ pub(crate) fn paged<T>(
 
 /// The rows of the cluster and of the topics of the page.
 pub(crate) fn rows(image: &ClusterImage, health: &Health, page: &Page) -> Rows {
-    let mut cluster = counts(image.topics(), health);
-    cluster["internal"] = counts(image.topics().filter(|topic| is_hidden(topic)), health);
+    let mut cluster = counts(image, image.topics(), health);
+    cluster["internal"] = counts(
+        image,
+        image.topics().filter(|topic| is_hidden(topic)),
+        health,
+    );
     cluster["cluster_id"] = json!(&**image.cluster_id());
     cluster["controller"] = health.controller.into();
     cluster["matching"] = page.matching.into();
@@ -156,14 +165,18 @@ pub(crate) fn controller_rows(
     voters.iter().map(row).collect()
 }
 
-fn counts<'a>(topics: impl Iterator<Item = &'a Arc<TopicImage>>, health: &Health) -> Value {
+fn counts<'a>(
+    image: &ClusterImage,
+    topics: impl Iterator<Item = &'a Arc<TopicImage>>,
+    health: &Health,
+) -> Value {
     let topics = Vec::from_iter(topics);
     let partitions = || topics.iter().flat_map(|topic| &topic.partitions);
     json!({
         "topics": topics.len(),
         "partitions": partitions().count(),
         "offline": partitions().filter(|partition| partition.leader.is_none()).count(),
-        "under_replicated": partitions().filter(|partition| is_under_replicated(partition)).count(),
+        "under_replicated": topics.iter().map(|topic| under_replicated(image, topic)).sum::<usize>(),
         "in_doubt": partitions().any(|partition| health.doubts(partition)),
     })
 }
@@ -173,19 +186,33 @@ pub(crate) fn topic_row(image: &ClusterImage, topic: &Arc<TopicImage>, health: &
         .topic_configs(&topic.name)
         .map(|configs| configs.iter().collect())
         .unwrap_or_default();
-    let mut row = counts([topic].into_iter(), health);
+    let mut row = counts(image, [topic].into_iter(), health);
     row["topic"] = json!(&*topic.name);
     row["replication_factor"] = topic
         .partitions
         .first()
-        .map_or(0, |p| p.replicas.len())
+        .map_or(0, |p| {
+            p.replicas.len().saturating_sub(p.adding_replicas.len())
+        })
         .into();
     row["configs"] = json!(configs);
     row
 }
 
-fn is_under_replicated(partition: &PartitionImage) -> bool {
-    partition.isr.len() < partition.replicas.len()
+/// Which replicas have to be in sync depends on none of the defaults.
+fn rules_of(image: &ClusterImage, topic: &TopicImage) -> TopicRules {
+    TopicRules::of(image, topic, &ReplicationDefaults::default())
+}
+
+/// How many partitions of `topic` lack a replica that should be in sync.
+fn under_replicated(image: &ClusterImage, topic: &TopicImage) -> usize {
+    // This spares a healthy topic the look-up of its rules.
+    let rules = LazyCell::new(|| rules_of(image, topic));
+    let partitions = topic.partitions.iter();
+    partitions
+        .filter(|partition| partition.isr.len() < partition.replicas.len())
+        .filter(|partition| rules.missing_replicas(partition).next().is_some())
+        .count()
 }
 
 /// Where the other nodes reach a controller; `None` for a quorum of one that opens no port.
@@ -240,10 +267,15 @@ fn state(broker: &BrokerRegistration) -> &'static str {
 }
 
 /// The rows of the partitions on the page.
-pub(crate) fn partition_rows(page: &Page, image: &ClusterImage, answers: &Answers) -> Rows {
+pub(crate) fn partition_rows(
+    page: &Page,
+    image: &ClusterImage,
+    answers: &Answers,
+    changes: &LeaderChanges,
+) -> Rows {
     let rows = page.partitions.iter().map(|shown| {
-        let key = format!("partition/{}/{:06}", shown.topic, shown.number);
-        (key, partition_row(shown, image, answers))
+        let key = format!("partition/{}/{:06}", shown.topic.name, shown.number);
+        (key, partition_row(shown, image, answers, changes))
     });
     rows.collect()
 }
@@ -252,9 +284,10 @@ pub(crate) fn partition_row(
     shown: &PagePartition,
     image: &ClusterImage,
     answers: &Answers,
+    changes: &LeaderChanges,
 ) -> Value {
     let partition = &shown.partition;
-    let key = (Arc::clone(&shown.topic), shown.number);
+    let key = (Arc::clone(&shown.topic.name), shown.number);
     let replica = |id: &BrokerId| {
         let said = match answers.get(id) {
             Some(Ok(answer)) => answer.get(&key).cloned(),
@@ -276,18 +309,25 @@ pub(crate) fn partition_row(
         })
     };
     let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect::<Vec<_>>();
-    let out_of_sync = partition
-        .replicas
-        .iter()
+    let rules = rules_of(image, &shown.topic);
+    let out_of_sync = rules
+        .missing_replicas(partition)
         .filter(|id| !partition.isr.contains(id));
+    let leader = partition.leader.map(|leader| leader.0);
+    // The changes can be newer than the image.
+    let change = changes
+        .of(shown.topic.id, shown.number)
+        .filter(|change| change.to == leader);
     json!({
-        "topic": &*shown.topic,
+        "topic": &*shown.topic.name,
         "partition": shown.number,
-        "leader": partition.leader.map(|leader| leader.0),
+        "leader": leader,
+        "leader_change": change,
         "leader_epoch": partition.leader_epoch.0,
         "partition_epoch": partition.partition_epoch.0,
         "isr": ids(&partition.isr),
         "out_of_sync": out_of_sync.map(|id| id.0).collect::<Vec<_>>(),
+        "adding": ids(&partition.adding_replicas),
         "eligible_leader_replicas": ids(&partition.eligible_leader_replicas),
         "replicas": partition.replicas.iter().map(replica).collect::<Vec<_>>(),
     })
@@ -352,7 +392,7 @@ pub(crate) mod tests {
     fn shown(page: &Page) -> Vec<String> {
         let shown = page.partitions.iter();
         shown
-            .map(|shown| format!("{}-{}", shown.topic, shown.number))
+            .map(|shown| format!("{}-{}", shown.topic.name, shown.number))
             .collect()
     }
 
@@ -378,7 +418,7 @@ pub(crate) mod tests {
         assert_eq!(shown(&second)[0], "b-20");
         let topics: Vec<&str> = second.topics.iter().map(|topic| &*topic.name).collect();
         assert_eq!(topics, ["b", "c"]);
-        assert_eq!(shown(&Page::of(&image, &query("c", 0, false))), ["c-0"]);
+        assert_eq!(shown(&Page::of(&image, &query("C", 0, false))), ["c-0"]);
         assert_eq!(Page::of(&image, &query("__", 0, true)).matching, 3);
         for skip in [1000, usize::MAX] {
             let beyond = Page::of(&image, &query("", skip, false));
@@ -390,6 +430,7 @@ pub(crate) mod tests {
     fn a_partition_reports_each_replica_and_who_did_not_answer() {
         let image = image(&[("t", 1)]);
         let page = Page::of(&image, &ConsoleQuery::default());
+        let changes = LeaderChanges::default();
         let offsets = ReplicaOffsets {
             log_end_offset: 7,
             high_watermark: Some(6),
@@ -398,7 +439,7 @@ pub(crate) mod tests {
             BrokerId(1),
             Ok(Answer::from([(("t".into(), 0), Ok(offsets))])),
         )];
-        let rows = partition_rows(&page, &image, &answers.into());
+        let rows = partition_rows(&page, &image, &answers.into(), &changes);
         let row = &rows["partition/t/000000"];
         assert_eq!(row["leader_epoch"], 3);
         assert_eq!(row["out_of_sync"], json!([2]));
@@ -406,7 +447,12 @@ pub(crate) mod tests {
         let fenced = json!({"id": 2, "in_sync": false, "log_end_offset": null, "high_watermark": null, "error": "fenced"});
         assert_eq!(row["replicas"], json!([leader, fenced]));
         let failure = Failure::unavailable("Broker 1 is unreachable.");
-        let rows = partition_rows(&page, &image, &[(BrokerId(1), Err(failure.clone()))].into());
+        let rows = partition_rows(
+            &page,
+            &image,
+            &[(BrokerId(1), Err(failure.clone()))].into(),
+            &changes,
+        );
         assert_eq!(
             rows["partition/t/000000"]["replicas"][0]["error"],
             "unreachable"

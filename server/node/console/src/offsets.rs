@@ -79,6 +79,15 @@ pub(crate) enum Position {
 pub(crate) struct Located {
     pub(crate) readable: Range<i64>,
     pub(crate) offset: i64,
+    /// Where the position lies, if it had to be moved into the log.
+    pub(crate) outside: Option<Outside>,
+}
+
+#[derive(Clone, Copy, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Outside {
+    BeforeStart,
+    PastEnd,
 }
 
 /// Finds a position in one partition of a topic, or in all. One that lies outside of a log is moved to its nearer end.
@@ -135,11 +144,15 @@ pub(crate) async fn locate(
             Position::Earliest => start,
             Position::Latest => end,
             Position::Offset(offset) => offset,
-            Position::Time(_) => Some(of(&times)?).filter(|found| *found >= 0).unwrap_or(end),
+            Position::Time(_) => Some(of(&times)?)
+                .filter(|found| *found >= 0)
+                .unwrap_or(i64::MAX),
         };
+        let before_start = (offset < start).then_some(Outside::BeforeStart);
         Ok(Located {
             readable: start..end,
             offset: offset.clamp(start, end),
+            outside: before_start.or((offset > end).then_some(Outside::PastEnd)),
         })
     };
     Ok(partitions

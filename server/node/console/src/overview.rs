@@ -48,7 +48,8 @@ pub(crate) async fn rows(caller: &Caller<'_>, query: &ConsoleQuery) -> Rows {
         cluster.insert("commit".into(), node.commit.into());
     }
     rows.extend(metadata::broker_rows(image, &health));
-    rows.extend(metadata::partition_rows(&page, image, &answers));
+    let changes = caller.console.leader_changes.lock();
+    rows.extend(metadata::partition_rows(&page, image, &answers, &changes));
     rows.extend(coordinated);
     rows
 }
@@ -65,6 +66,7 @@ pub(crate) fn about(
     json!({
         "cluster_id": &**caller.image.cluster_id(),
         "node_id": node.controller.broker_id().0,
+        "now_ms": clock::now_ms(),
         "version": node.version,
         "commit": node.commit,
         "principal": principal.filter(|_| no_read.is_none()),
@@ -134,14 +136,15 @@ pub(crate) fn named_broker<'a>(
 async fn partitions(caller: &Caller<'_>, page: &Page) -> Value {
     let shown = page.partitions.iter();
     let shown: TopicPartitions = shown
-        .map(|shown| (Arc::clone(&shown.topic), shown.number))
+        .map(|shown| (Arc::clone(&shown.topic.name), shown.number))
         .collect();
     let (answers, starts) = tokio::join!(
         replica_offsets(caller, page),
         offsets::at(caller, &shown, EARLIEST)
     );
+    let changes = caller.console.leader_changes.lock();
     let rows = page.partitions.iter().zip(&shown).map(|(shown, key)| {
-        let mut row = metadata::partition_row(shown, &caller.image, &answers);
+        let mut row = metadata::partition_row(shown, &caller.image, &answers, &changes);
         row["log_start_offset"] = json!(offsets::known(&starts, key));
         row
     });
@@ -155,7 +158,7 @@ async fn replica_offsets(caller: &Caller<'_>, page: &Page) -> Answers {
         for replica in shown.partition.replicas.iter().copied() {
             if caller.image.is_active(replica) {
                 let of_broker = wanted.entry(replica).or_default();
-                of_broker.push((Arc::clone(&shown.topic), shown.number));
+                of_broker.push((Arc::clone(&shown.topic.name), shown.number));
             }
         }
     }

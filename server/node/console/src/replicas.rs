@@ -21,7 +21,7 @@ pub(crate) async fn of_page(
         return Vec::new();
     };
     let query = Query::of_replicas(Selection {
-        topic: Some(first.topic.to_string()),
+        topic: Some(first.topic.name.to_string()),
         partitions: Some(first.number..last.number + 1),
     });
     let mut reports = ask(node, health, &query).await.reports;

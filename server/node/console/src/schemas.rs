@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use crate::caller::Caller;
 use crate::calls::Named;
 use crate::failure::{Failure, Result};
+use crate::list_filter::containing;
 use crate::metadata::paged;
 
 pub(crate) const TOPIC: &str = "_schemas";
@@ -75,8 +76,8 @@ pub trait Schemas: Send + Sync {
     fn catch_up(&self) -> BoxFuture<'_, std::result::Result<(), String>>;
     /// A sentence on why the registry fails requests, if it does.
     fn problem(&self) -> Option<String>;
-    /// The sorted names of the live subjects that contain `part`.
-    fn names(&self, part: &str) -> Vec<String>;
+    /// The sorted names of the live subjects that are wanted.
+    fn names(&self, is_wanted: &dyn Fn(&str) -> bool) -> Vec<String>;
     /// A subject's row in the list of subjects.
     fn summary(&self, subject: &str) -> Value;
     /// A row for each version, newest first.
@@ -156,7 +157,7 @@ pub(crate) fn permitted<'a>(caller: &Caller<'a>) -> Result<&'a Arc<dyn Schemas>>
 pub(crate) async fn subjects(caller: &Caller<'_>, asked: Named) -> Result {
     let schemas = permitted(caller)?;
     let problem = catch_up(caller, &**schemas).await;
-    let names = schemas.names(&asked.name);
+    let names = schemas.names(&containing(&asked.name));
     let page = paged(names, asked.skip, |name| schemas.summary(&name));
     Ok(json!({"page": page, "problems": problem.as_slice()}))
 }

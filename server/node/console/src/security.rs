@@ -10,11 +10,13 @@ use serde_json::{Value, json};
 use crate::caller::Caller;
 use crate::calls::Named;
 use crate::failure::{Result, check};
+use crate::list_filter::containing;
 use crate::metadata::paged;
 
 /// The page of the rows that contain the text that is asked for. A row is a list of cells.
 fn table(mut rows: Vec<Vec<String>>, asked: &Named) -> Value {
-    rows.retain(|row| row.iter().any(|cell| cell.contains(&asked.name)));
+    let is_wanted = containing(&asked.name);
+    rows.retain(|row| row.iter().any(|cell| is_wanted(cell)));
     rows.sort();
     paged(rows, asked.skip, Value::from)
 }

@@ -50,9 +50,9 @@ impl Schemas for Shown {
         self.0.upgrade()?.replica.health.problem()
     }
 
-    fn names(&self, part: &str) -> Vec<String> {
+    fn names(&self, is_wanted: &dyn Fn(&str) -> bool) -> Vec<String> {
         let subjects = self.cached();
-        let names = subjects.names().filter(|name| name.contains(part));
+        let names = subjects.names().filter(|name| is_wanted(name));
         names.map(str::to_owned).collect()
     }
 

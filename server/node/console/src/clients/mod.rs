@@ -19,6 +19,7 @@ pub(crate) use self::reports::{LastReports, ask};
 use crate::caller::Caller;
 use crate::calls::Named;
 use crate::failure::Result;
+use crate::list_filter::containing;
 use crate::metadata::paged;
 
 /// The findings in `scope`, the remarks and the facts: in full for a `reader`. The level `overview` has only an outline
@@ -136,6 +137,7 @@ pub(crate) async fn connected(caller: &Caller<'_>, asked: Named) -> Result {
         ..Query::default()
     };
     let all = reports::visible(caller, query).await;
+    let is_wanted = containing(&asked.name);
     let mut clients: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for report in &all.reports {
         for each in &report.clients {
@@ -148,7 +150,7 @@ pub(crate) async fn connected(caller: &Caller<'_>, asked: Named) -> Result {
                 &each.version,
                 &each.listener,
             ];
-            if key.iter().any(|part| part.contains(&asked.name)) {
+            if key.iter().any(|part| is_wanted(part)) {
                 clients.entry(key).or_default().push((report.broker, each));
             }
         }

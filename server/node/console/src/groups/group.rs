@@ -1,5 +1,6 @@
 //! One group of any type, made from its coordinator's answers.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -301,10 +302,20 @@ impl Group {
         }
     }
 
-    /// Its [partitions](Self::partitions), and [the others](Self::add_whole_topics) of their topics.
-    pub(super) fn shown_partitions(&self) -> BTreeSet<Partition> {
+    /// Its [partitions](Self::partitions), and [the others](Self::add_whole_topics) of their topics, by
+    /// [rank](Self::rank).
+    pub(super) fn shown_partitions(&self) -> Vec<Partition> {
         let own = self.partitions().into_iter().cloned();
-        own.chain(all_partitions(&self.partition_counts)).collect()
+        let all = BTreeSet::from_iter(own.chain(all_partitions(&self.partition_counts)));
+        let mut all = Vec::from_iter(all);
+        all.sort_by_cached_key(|partition| self.rank(partition));
+        all
+    }
+
+    /// The most lag comes first, and an unknown lag before none.
+    fn rank(&self, partition: &Partition) -> (Reverse<i64>, bool) {
+        let lag = self.lag(partition);
+        (Reverse(lag.unwrap_or(0)), lag.is_some())
     }
 
     pub(super) fn set_ends(&mut self, ends: &Arc<Offsets>) {
@@ -353,7 +364,7 @@ impl Group {
     pub(super) fn to_row(&self) -> Value {
         let mut partitions = Vec::from_iter(self.lags.keys());
         let lag = lag::sum(self.lags.values().copied()).filter(|_| !partitions.is_empty());
-        partitions.sort_by_key(|partition| std::cmp::Reverse(self.lag(partition)));
+        partitions.sort_by_key(|partition| self.rank(partition));
         let worst = partitions.iter().take(MAX_PARTITIONS);
         json!({
             "group": self.group_id,

@@ -20,7 +20,7 @@ pub(crate) struct NewRecord {
     pub(crate) topic: String,
     /// For a record that is sent again: the topic that it was read from.
     pub(crate) topic_id: Option<String>,
-    /// By default that of the key, as Java's producer chooses it, or without a key any.
+    /// By default that of the key, as Java's producer chooses it, or without a key any that takes writes.
     pub(crate) partition: Option<i32>,
     key: Option<String>,
     value: Option<String>,

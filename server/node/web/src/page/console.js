@@ -53,6 +53,7 @@ addEventListener('popstate', () => render(true));
   for (;;) {
     try {
       Object.assign(about, await call('about', {}));
+      about.clock_lead_ms = about.now_ms - Date.now();
       say(byId('node'), `node ${about.node_id}${about.principal ? ` as ${about.principal}` : ''}`);
       say(byId('about'), `Cluster ${about.cluster_id} · Highwater ${about.version} (${about.commit})`);
       if (about.has_schemas) views.splice(2, 0, ['Schemas', {view: 'schemas'}, subjectsPage, 'subject', subjectPage]);

@@ -28,13 +28,14 @@ async function exportRecords(wanted, signal, onProgress) {
   return {file, undecoded, ...counts};
 }
 
-/** The button that exports the records that `wanted()` describes, and the line that says how that went. */
+/** The button that exports the records that `wanted()` describes, unless that is null, and the line that says how that went. */
 function exportControls(wanted) {
   const status = h('p', {id: 'exported', role: 'status', hidden: true});
   const tell = (text, className = 'small quiet') => say(Object.assign(status, {className, hidden: false}), text);
   let running = null;
   const start = async () => {
     const asked = wanted();
+    if (!asked) return;
     const name = `${asked.topic}.jsonl`;
     running = withinVisit();
     say(control, 'Cancel the export');

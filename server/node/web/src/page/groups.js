@@ -93,16 +93,24 @@ function groupPage(query) {
 function resetOffsets(group) {
   const topic = input('reset-topic', {required: true, list: 'reset-topics', value: group.topics[0]});
   const partition = wholeInput('reset-partition', {placeholder: 'all'});
-  const [offset, time] = [wholeInput('reset-offset', {required: true, value: 0}), timeInput('reset-time', Date.now() - 60 * 60 * 1000)];
+  const [offset, time] = [offsetInput('reset-offset', 0), timeInput('reset-time', Date.now() - 60 * 60 * 1000)];
   const offerFields = () => { offer(offset, to.value === 'offset'); offer(time, to.value === 'time'); };
   const to = select('reset-to', [['earliest', 'The earliest offset'], ['latest', 'The latest offset'], ['offset', 'An offset'], ['time', 'A time']], null, offerFields);
   const preview = async () => {
     const which = {group: group.group, topic: topic.value.trim()};
     const position = {offset: {offset: numberIn(offset)}, time: {time: timeIn(time)}}[to.value] || to.value;
     const {rows} = await call('plan-offsets', {...which, partition: numberIn(partition), to: position});
-    const plan = table('plan', [['Partition', row => `${which.topic}-${row.partition}`], ['Current offset', row => figure(row.committed)], ['New offset', row => h('b', null, figure(row.offset))]]);
+    const remarks = {
+      before_start: 'The log starts later, so this is its start.',
+      past_end: `${to.value === 'time' ? 'No record is that late' : 'The log ends earlier'}, so this is the end of the log.`,
+    };
+    const plan = table('plan', [
+      ['Partition', row => `${which.topic}-${row.partition}`],
+      ['Current offset', row => figure(row.committed)],
+      ['New offset', row => [h('b', null, figure(row.offset)), row.outside && note(remarks[row.outside])]],
+    ]);
     plan.show(rows);
-    const commit = () => call('reset-offsets', {...which, offsets: Object.fromEntries(rows.map(row => [row.partition, row.offset]))});
+    const commit = () => requestChange('reset-offsets', {...which, offsets: Object.fromEntries(rows.map(row => [row.partition, row.offset]))});
     const effect = group.type === 'share'
       ? 'The group will receive every record from these offsets onwards, including records that it has acknowledged, and no earlier records. All delivery counts start again.'
       : 'Moving an offset back makes the group read records again. Moving it forward makes the group skip records.';
@@ -112,7 +120,7 @@ function resetOffsets(group) {
   const content = [
     h('div', {class: 'pair'}, field('Topic', topic), field('Partition', partition)),
     h('datalist', {id: 'reset-topics'}, group.topics.map(value => h('option', {value}))),
-    field('Reset to', to), field('Offset', offset), field('Time', time),
+    field('Reset to', to), field('Offset', offset), timeField(time),
   ];
   offerFields();
   return dialog('Reset offsets', content, 'Preview', preview);

@@ -4,6 +4,16 @@
 const HEALTH_TIMEOUT_MS = 6000;
 const SIGNS = {bad: '✕', warn: '▲', info: '●'};
 
+/** The brokers that the findings call unreachable, as {id, fenced}. */
+let unreachableBrokers = [];
+
+/** A count of no troubled partitions is unknown until each unreachable broker is fenced, and not green before it is back. */
+function drawNoTrouble(element) {
+  const isUnknown = element.dataset.noTrouble === 'in doubt' || unreachableBrokers.some(broker => !broker.fenced);
+  element.replaceChildren(isUnknown ? badge('warn', '?', 'unknown') : unreachableBrokers.length ? badge('', '', 'none') : badge('good', '✓', 'none'));
+  return element;
+}
+
 /** `findings` are [level, sentence]. With `doubt`, nothing on the page is green any more. */
 function showHealth(findings, doubt) {
   document.body.classList.toggle('stale', Boolean(doubt));
@@ -17,9 +27,11 @@ async function watchHealth() {
   let answered = Date.now();
   for (;;) {
     try {
-      const {doubt, findings} = await call('health', {}, AbortSignal.timeout(HEALTH_TIMEOUT_MS));
+      const {doubt, findings, unreachable} = await call('health', {}, AbortSignal.timeout(HEALTH_TIMEOUT_MS));
       answered = Date.now();
       showHealth(findings, doubt);
+      unreachableBrokers = unreachable;
+      document.querySelectorAll('[data-no-trouble]').forEach(drawNoTrouble);
     } catch (error) {
       const cause = error.status ? `: ${error.message}` : '.';
       showHealth([['bad', `Node ${about.node_id}, which serves this page, does not answer${cause} What is shown is as of ${ageText(answered)} ago.`]], 'connection lost');

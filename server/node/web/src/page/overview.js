@@ -1,16 +1,18 @@
 // The page of the cluster's brokers and replicas, and the columns that it shares with the others.
 
-/** "None" is said only if the node has a controller and the brokers concerned answer. */
-const troubleBadge = (count, kind, isInDoubt) => count ? badge(kind, '▲', numberText(count)) : isInDoubt ? badge('warn', '?', 'unknown') : badge('good', '✓', 'none');
+const troubleBadge = (count, kind, isInDoubt) => count ? badge(kind, '▲', numberText(count))
+  : drawNoTrouble(h('span', {'data-no-trouble': isInDoubt ? 'in doubt' : 'certain'}));
 
-function replicaState({in_sync, error}, leads) {
-  if (!in_sync && !leads) return badge('warn', '▲', 'out of sync');
+function replicaState({id, in_sync, error}, partition) {
+  const leads = id === partition.leader;
+  if (partition.out_of_sync.includes(id)) return badge('warn', '▲', 'out of sync');
+  if (!in_sync && !leads) return badge('', '', partition.adding.includes(id) ? 'being added' : 'observer');
   if (error) return badge('warn', '?', leads ? 'leader' : 'in the ISR');
   return leads ? badge('info', '★', 'leader') : badge('good', '✓', 'in sync');
 }
 
-function replicaItem(replica, leader) {
-  const leads = replica.id === leader;
+function replicaItem(replica, partition) {
+  const leads = replica.id === partition.leader;
   const offsets = replica.error
     ? h('span', {class: 'offsets failed'}, replica.error)
     : h('span', {class: 'offsets'},
@@ -20,18 +22,25 @@ function replicaItem(replica, leader) {
   const isWell = replica.in_sync && !replica.error && !status?.reason;
   const why = status && !isWell && note(status.behind > 0 && `${numberText(status.behind)} behind, `, named(status.state));
   return h('li', {class: `replica${isWell ? leads ? ' leads' : '' : ' out'}`},
-    h('strong', null, `Broker ${replica.id} `, replicaState(replica, leads)), offsets, why);
+    h('strong', null, `Broker ${replica.id} `, replicaState(replica, partition)), offsets, why);
+}
+
+/** The first replica is the preferred leader. */
+function leaderView({leader, leader_epoch, leader_change: change, replicas: [preferred]}) {
+  const changed = change && note(`${change.from ?? 'none'} → ${change.to ?? 'none'}, `, ageView(change.at_ms));
+  if (leader === null) return [badge('bad', '✕', 'none'), changed];
+  return [brokerLink(leader), note(`epoch ${leader_epoch}`), changed, leader !== preferred.id && badge('warn', '', `${preferred.id} is preferred`)];
 }
 
 const partitionColumns = [
   ['Partition', partitionLink],
-  ['Leader', row => row.leader === null ? badge('bad', '✕', 'none') : [brokerLink(row.leader), note(`epoch ${row.leader_epoch}`)], 'whole'],
+  ['Leader', leaderView, 'whole'],
   ['ISR', row => [
     h('span', {class: 'number'}, row.isr.join(', ') || 'empty'),
     row.min_insync_replicas ? note(`at least ${row.min_insync_replicas}`) : null,
     row.out_of_sync.length ? note(`out of sync: ${row.out_of_sync.join(', ')}`) : null,
     row.eligible_leader_replicas.length ? note(`eligible to lead: ${row.eligible_leader_replicas.join(', ')}`) : null]],
-  ['Replicas: log end offset (LEO) and high watermark (HW)', row => h('ul', {class: 'replicas'}, row.replicas.map(replica => replicaItem(replica, row.leader))), 'wide'],
+  ['Replicas: log end offset (LEO) and high watermark (HW)', row => h('ul', {class: 'replicas'}, row.replicas.map(replica => replicaItem(replica, row))), 'wide'],
 ];
 const partitionColumnsWithStart = [...partitionColumns.slice(0, 3), ['Log start offset', row => figure(row.log_start_offset)], partitionColumns[3]];
 

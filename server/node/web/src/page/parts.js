@@ -3,6 +3,8 @@
 const POLL_MS = 2000;
 /** For what changes seldom. */
 const SLOW_POLL_MS = 10000;
+/** The node gives up on a change sooner, so after this its answer is lost. */
+const CHANGE_TIMEOUT_MS = 30000;
 
 /** Whose console this is, and why it may not read or write. */
 const about = {no_read: 'This is switched off.', no_write: 'This is switched off.'};
@@ -12,11 +14,21 @@ let visit = new AbortController();
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
 function ageText(since) {
-  const seconds = Math.round((Date.now() - since) / 1000);
-  return seconds < 120 ? `${seconds} s` : `${Math.floor(seconds / 60)} min`;
+  const seconds = Math.max(0, Math.round((Date.now() - since) / 1000));
+  return seconds < 120 ? `${seconds} s` : seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
 }
 
-/** Makes a call. A refusal is thrown with the broker's sentence and the status. */
+const drawAge = element => say(element, `${ageText(Number(element.dataset.since))} ago`);
+setInterval(() => document.querySelectorAll('[data-since]').forEach(drawAge), 1000);
+
+/** How long ago the node's clock showed `ms`. The text keeps itself up to date. */
+function ageView(ms) {
+  const element = h('span', {'data-since': ms - (about.clock_lead_ms ?? 0)});
+  drawAge(element);
+  return element;
+}
+
+/** Makes a call. A refusal is thrown with the broker's sentence, the status, and whether it `isExplained` by the console. */
 async function send(name, body, signal) {
   let answer;
   try {
@@ -29,11 +41,21 @@ async function send(name, body, signal) {
     throw new Error('The broker does not answer.');
   }
   if (answer.ok) return answer;
-  const refusal = await answer.json().catch(() => ({error: `The broker returned HTTP status ${answer.status}.`}));
-  throw Object.assign(new Error(refusal.error), {status: answer.status});
+  const reason = await answer.json().then(refusal => refusal.error, () => null);
+  throw Object.assign(new Error(reason ?? `The broker returned HTTP status ${answer.status}.`), {status: answer.status, isExplained: Boolean(reason)});
 }
 
 const call = async (name, body, signal) => (await send(name, body, signal)).json();
+
+/** Makes a call that changes something. Only a refusal proves that nothing was changed; a proxy's 502 or 504 does not. */
+async function requestChange(name, body) {
+  try {
+    return await call(name, body, AbortSignal.timeout(CHANGE_TIMEOUT_MS));
+  } catch (error) {
+    if (error.isExplained || error.status < 500) throw error;
+    throw new Error('No answer came from the broker. The change may still have been applied, so check before you try again.');
+  }
+}
 
 /** Waits while the tab is in the background, where it is to cost the broker nothing. */
 async function untilVisible() {
@@ -256,7 +278,7 @@ function settingsCard(owner, change) {
   const draw = changes => {
     Object.assign(shown, changes);
     // A filter finds a setting whether or not it has its default.
-    rows.show(shown.all.filter(row => shown.filter ? row.name.includes(shown.filter) : shown.defaults || row.source !== 'default'), row => row.name);
+    rows.show(shown.all.filter(row => shown.filter ? row.name.toLowerCase().includes(shown.filter.toLowerCase()) : shown.defaults || row.source !== 'default'), row => row.name);
   };
   let watching;
   const watch = () => {
@@ -273,7 +295,9 @@ function settingsCard(owner, change) {
 
 const field = (label, control, hint) => h('label', {class: 'field'}, h('span', {class: 'small'}, label, hint ? h('span', {class: 'quiet'}, ` ${hint}`) : null), control);
 const input = (id, props) => h('input', {id, autocomplete: 'off', spellcheck: 'false', ...props});
-const wholeInput = (id, props) => input(id, {type: 'number', min: 0, step: 1, ...props});
+/** Most of Kafka's numbers have 32 bits. */
+const wholeInput = (id, props) => input(id, {type: 'number', min: 0, max: 2 ** 31 - 1, step: 1, ...props});
+const offsetInput = (id, value) => wholeInput(id, {max: Number.MAX_SAFE_INTEGER, value, required: true});
 const area = (id, rows) => h('textarea', {id, rows, spellcheck: 'false'});
 const select = (id, options, chosen, onchange) => h('select', {id, onchange}, options.map(([value, text]) => h('option', {value, selected: value === chosen}, text)));
 const numberIn = element => element.value === '' ? null : Number(element.value);

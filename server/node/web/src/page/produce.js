@@ -5,12 +5,24 @@ const MAX_REQUEST_BYTES = 2 << 20;
 /** The record is checked against its schemas after this pause in typing. */
 const CHECK_MS = 400;
 
+/** The beginnings of the headers that end in `topic` and `partition`: of share groups, Spring, and Spring's retry topics. */
+const DEAD_LETTER_HEADERS = ['__dlq.errors.', 'kafka_dlt-original-', 'kafka_original-'];
+
+/** The topic and the partition that a dead letter came from; the partition may be unknown. Spring adds its headers at each step, so the first count. */
+function deadLetterOrigin(headers) {
+  const bytesOf = wanted => fromBase64(headers.find(([name]) => headerName(name) === wanted)?.[1]?.base64 ?? '');
+  for (const prefix of DEAD_LETTER_HEADERS) {
+    const [topic, bytes] = [textOf(bytesOf(`${prefix}topic`)), bytesOf(`${prefix}partition`)];
+    const digits = /^\d+$/.exec(textOf(bytes) ?? '')?.[0];
+    if (topic) return {topic, partition: digits ?? (bytes.length === 4 ? viewOf(bytes).getInt32(0) : null)};
+  }
+  return null;
+}
+
 /** Why the page does not have the bytes that are needed to send this record again; nothing if it has. */
 function whyNotAgain({key, value, headers, header_count}) {
-  const cut = [['key', key], ['value', value], ...headers.flat().map(each => ['header', each])].find(([, given]) => !isComplete(given));
-  if (cut) return `the console has only the first ${sizeText(fromBase64(cut[1].base64).length)} of a ${cut[0]} of ${sizeText(cut[1].size)}`;
-  if (header_count > headers.length) return `the console has only ${headers.length} of its ${numberText(header_count)} headers`;
-  return headers.some(([name]) => headerName(name) === null) && 'the name of a header is not UTF-8';
+  return whyCut('key', key) || whyCut('value', value)
+    || (header_count > headers.length && `the console has only ${headers.length} of its ${numberText(header_count)} headers`);
 }
 
 /** The fields of the `part` "key" or "value". `subjects` are the topic's, or null without a registry. */
@@ -35,8 +47,8 @@ async function writeRecord(record) {
   if (utf8(JSON.stringify(record)).length > MAX_REQUEST_BYTES - 100) throw new Error('The console writes records of up to about 1.5 MB. Use highwater produce.');
   let written = null;
   const write = async unless_warned => {
-    const {warnings, ...place} = await call('produce', {...record, unless_warned});
-    if ('offset' in place) return written = place;
+    const {warnings, ...place} = await requestChange('produce', {...record, unless_warned});
+    if ('offset' in place) return written = {topic: record.topic, ...place};
     const content = [...warnings.map(text => h('p', null, named(text))), note('Consumers that use the schema registry may fail at this record until they skip it.')];
     return dialog('Write this record anyway?', content, 'Write it anyway', () => write(false), true);
   };
@@ -46,19 +58,22 @@ async function writeRecord(record) {
 }
 
 /**
- * Opens the dialog, with the key, the headers and the value of the record `earlier` if there is one. Gives the partition
- * and the offset of the record that was written, if one was.
+ * Opens the dialog, with the key, the headers and the value of the record `earlier` if there is one. Gives the topic,
+ * the partition and the offset of the record that was written, if one was.
  */
 async function produce(topic, earlier) {
   const reason = earlier && whyNotAgain(earlier);
   if (reason) throw new Error(`This record cannot be sent again from here: ${reason}. Use highwater consume --json and highwater produce --json.`);
   const {signal} = visit;
-  const subjects = about.has_schemas ? await call('topic-subjects', {name: topic}, signal).catch(error => ({problem: error.message})) : null;
+  const origin = (earlier && deadLetterOrigin(earlier.headers)) ?? {topic, partition: earlier?.partition};
+  const subjects = about.has_schemas ? await call('topic-subjects', {name: origin.topic}, signal).catch(error => ({problem: error.message})) : null;
   const verdict = h('p', {id: 'verdict', role: 'status'});
   const tell = (kind, text) => say(Object.assign(verdict, {className: `small ${kind}`}), text);
   const key = partFields('key', 'Key', subjects, earlier?.key, tell, {first: 'null', nullText: 'Null (no key)', emptyIsNull: true});
   const value = partFields('value', 'Value', subjects, earlier?.value, tell, {rows: 6, nullText: 'Null (tombstone)'});
   const headers = headerFields(earlier?.headers ?? []);
+  const target = input('new-topic', {required: true, value: origin.topic});
+  const targetName = () => target.value.trim();
   let isPartitionChosen = false;
   const partition = wholeInput('new-partition', {placeholder: 'by the key', oninput: () => { isPartitionChosen = true; }});
   await Promise.all([key.prepare(), value.prepare()]);
@@ -66,7 +81,8 @@ async function produce(topic, earlier) {
 
   const read = () => {
     const [[keyBytes, key_schema], [valueBytes, value_schema]] = [key.read(), value.read()];
-    return {topic, topic_id: earlier?.topic_id, partition: numberIn(partition), key: keyBytes, key_schema, value: valueBytes, value_schema, headers: headers.read()};
+    const topic_id = targetName() === topic ? earlier?.topic_id : null;
+    return {topic: targetName(), topic_id, partition: numberIn(partition), key: keyBytes, key_schema, value: valueBytes, value_schema, headers: headers.read()};
   };
   const comparison = h('p', {id: 'comparison', role: 'status'});
   const compare = () => {
@@ -77,18 +93,20 @@ async function produce(topic, earlier) {
     say(comparison, [
       changed ? `Differs from the original in ${changed}.` : 'Has the same bytes as the original.',
       mixed && `The mixed line ends in ${mixed} all become LF; edit as Hex to keep them.`,
-      partition.value === '' ? 'The key chooses the partition.' : `Goes to partition ${partition.value}.`,
+      `Goes to ${targetName()}, ${partition.value === '' ? 'where the key chooses the partition' : `partition ${partition.value}`}.`,
     ].filter(Boolean).join(' '));
   };
   let edits = 0;
   const check = async () => {
     const edit = ++edits;
-    // Another key belongs to another partition.
-    if (earlier && !isPartitionChosen) partition.value = key.isUnchanged() ? earlier.partition : '';
+    // The origin's partition says nothing of another key or another topic.
+    if (earlier && !isPartitionChosen) partition.value = key.isUnchanged() && targetName() === origin.topic ? origin.partition : '';
     if (earlier) compare();
     if (verdict.matches('.good')) tell('', '');
     await pause(CHECK_MS);
     if (edit !== edits || !content.isConnected) return;
+    // The browser names such a field when the form is submitted.
+    if (content.querySelector(':invalid')) return tell('', '');
     try {
       const record = read();
       const schemas = [record.key_schema, record.value_schema].filter(Boolean).map(schema => schema.subject);
@@ -100,12 +118,12 @@ async function produce(topic, earlier) {
     }
   };
   const content = h('div', {class: 'produce', oninput: check, onchange: event => event.target.matches('select') && check()},
-    subjects?.problem && h('p', {class: 'problem'}, subjects.problem), key.element, value.element, headers,
-    h('label', null, h('b', null, 'Partition'), partition));
+    subjects?.problem && h('p', {class: 'problem'}, subjects.problem),
+    h('div', {class: 'pair'}, earlier && field('Topic', target), field('Partition', partition)), key.element, value.element, headers);
   value.text.autofocus = true;
   if (!verdict.textContent) check();
   let written = null;
   const write = async () => Boolean(written = await writeRecord(read()));
-  await dialog(earlier ? `Send ${earlier.partition} @ ${earlier.offset} to ${topic} again` : `Produce a record to ${topic}`, content, 'Produce', write, false, [comparison, verdict]);
+  await dialog(earlier ? `Send ${topic}-${earlier.partition} @ ${earlier.offset} again` : `Produce a record to ${topic}`, content, 'Produce', write, false, [comparison, verdict]);
   return written;
 }

@@ -94,26 +94,51 @@ function headerName({base64}) {
   }
 }
 
+/** Why the page does not have the bytes of this key, value or header; nothing if it has. */
+const whyCut = (what, given) => !isComplete(given) && `the console has only the first ${sizeText(fromBase64(given.base64).length)} of a ${what} of ${sizeText(given.size)}`;
+
+const whyNotHeader = ([name, value]) => whyCut('name', name) || whyCut('value', value) || (headerName(name) === null && 'its name is not UTF-8');
+
+/** The fields of one header, which may be an earlier record's. `read` gives its name, and its value in Base64. */
+function editedHeader(id, [givenName, givenValue] = []) {
+  const original = givenName && headerName(givenName);
+  const name = input(`${id}-name`, {'aria-label': 'Name of a header', placeholder: 'name', value: original, required: !givenName});
+  const value = bytesField(id, 'Value of a header', givenValue);
+  const shownName = givenName && name.value;
+  return {
+    fields: [name, value.text, value.format],
+    isUnchanged: () => name.value === shownName && value.isUnchanged(),
+    losesLineEnds: value.losesLineEnds,
+    read: () => [name.value === shownName ? original : name.value, value.read()[0]],
+  };
+}
+
+/** As `editedHeader`, for one that can only be removed. */
+function unsendableHeader([name], reason) {
+  const text = `The header ${new TextDecoder().decode(fromBase64(name.base64)).slice(0, 64)} cannot be sent again`;
+  return {
+    fields: [h('p', {class: 'problem'}, named(`${text}: ${reason}.`))],
+    isUnchanged: () => true,
+    losesLineEnds: () => false,
+    read: () => { throw new Error(`${text}. Remove it.`); },
+  };
+}
+
 /** A row for each header, in order. `given` are those of an earlier record. `read` gives [name, value in Base64] for each. */
 function headerFields(given) {
   const rows = h('div', {id: 'new-headers'});
   let made = 0;
-  const addRow = ([givenName, givenValue] = []) => {
-    const original = givenName && headerName(givenName);
-    const name = input(`new-header-${made}-name`, {'aria-label': 'Name of a header', placeholder: 'name', value: original, required: !givenName});
-    const value = bytesField(`new-header-${made++}`, 'Value of a header', givenValue);
-    const shownName = givenName && name.value;
+  const addRow = header => {
+    const reason = header && whyNotHeader(header);
+    const {fields, ...methods} = reason ? unsendableHeader(header, reason) : editedHeader(`new-header-${made++}`, header);
     const remove = () => {
       row.remove();
       add.focus();
       rows.dispatchEvent(new Event('input', {bubbles: true}));
     };
-    const row = h('div', {class: 'header-fields'}, name, value.text, value.format, h('button', {type: 'button', 'aria-label': 'Remove this header', onclick: remove}, '✕'));
-    row.isUnchanged = () => name.value === shownName && value.isUnchanged();
-    row.losesLineEnds = value.losesLineEnds;
-    row.read = () => [name.value === shownName ? original : name.value, value.read()[0]];
-    rows.append(row);
-    return name;
+    const row = h('div', {class: 'header-fields'}, fields, h('button', {type: 'button', 'aria-label': 'Remove this header', onclick: remove}, '✕'));
+    rows.append(Object.assign(row, methods));
+    return fields[0];
   };
   const add = button('add-header', 'Add a header', () => addRow().focus());
   given.forEach(header => addRow(header));

@@ -54,7 +54,7 @@ const recordFacts = record => definitions('facts small', [
 
 /**
  * Reads the record at `address` and shows it. `formats` gives those of the key and the value, and `draw` applies a change
- * of them. `onWritten` gets the partition and the offset of a record that was sent again.
+ * of them. `onWritten` gets the topic, the partition and the offset of a record that was sent again.
  */
 function recordView(address, formats, onWritten, links) {
   const [problem, content] = [problemLine(), h('div', {class: 'parts'}, h('p', {class: 'small quiet'}, 'Reading …'))];
@@ -116,11 +116,11 @@ function formatChoices(query, onChange) {
   return [[h('label', {class: 'small'}, 'Keys', keys), h('label', {class: 'small'}, 'Values', values)], () => [keys.value, values.value]];
 }
 
-/** Says where a record was written. `show` takes the partition and the offset. */
+/** Says on the page of `topic` where a record was written. `show` takes its topic, partition and offset. */
 function writtenLine(topic) {
   const element = h('p', {id: 'done', class: 'done', role: 'status'});
   element.show = written => {
-    element.replaceChildren('Written: ', link({topic, ...written}, `partition ${written.partition}, offset ${written.offset}`));
+    element.replaceChildren('Written: ', link(written, `${written.topic === topic ? '' : `${written.topic}, `}partition ${written.partition}, offset ${written.offset}`));
     element.lastChild.focus();
   };
   return element;

@@ -18,6 +18,7 @@ function localTime(ms) {
 
 const timeText = ms => localTime(ms)?.replace('T', ' ') ?? (ms === -1 ? 'none' : String(ms));
 const timeInput = (id, ms) => input(id, {type: 'datetime-local', step: 'any', value: localTime(ms)?.slice(0, 19), required: true});
+const timeField = control => field('Time', control, `in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`);
 const timeIn = element => Math.max(0, new Date(element.value).getTime());
 
 /** Shows a labelled field or takes it out of its form. */
@@ -30,7 +31,7 @@ function recordsCard(topic, query, onWritten) {
   if (about.no_read) return closed('Records');
   const at = query.has('at') ? Number(query.get('at')) : null;
   const start = select('start', STARTS, query.get('start'), () => offerFields());
-  const offset = wholeInput('from-offset', {value: start.value === 'offset' ? at : 0, required: true});
+  const offset = offsetInput('from-offset', start.value === 'offset' ? at : 0);
   const time = timeInput('from-time', start.value === 'time' && at !== null ? at : Date.now() - CHART_MS);
   const partition = wholeInput('partition', {placeholder: 'all', value: query.get('partition')});
   const search = input('search', {type: 'search', 'aria-label': 'Search', value: query.get('search'), placeholder: 'Search: text, or status = FAILED and total > 100'});
@@ -42,7 +43,13 @@ function recordsCard(topic, query, onWritten) {
   const [problem, status, progress] = [problemLine(), h('span', {id: 'status', class: 'small quiet', role: 'status'}), h('progress', {hidden: true, 'aria-label': 'Progress of the search'})];
   const step = button('step', 'Stop', () => running ? running.abort() : read());
   const more = button('more', 'More', () => running || read());
-  const [exportButton, exported] = exportControls(() => ({...asked, cursors: {}}));
+  const [exportButton, exported] = exportControls(() => {
+    if (!form.reportValidity()) return null;
+    // The list is to show what the file has.
+    if (Object.entries(readForm()).some(([name, value]) => JSON.stringify(value) !== JSON.stringify(asked[name]))) form.requestSubmit();
+    return {...asked, cursors: {}};
+  });
+  const dropped = h('p', {id: 'dropped', class: 'small quiet', role: 'status', hidden: true});
   const warning = h('p', {id: 'search-warning', class: 'problem', role: 'status'});
   // New records would push an open one out of sight.
   const rows = recordTable(topic, formats, () => asked.start === 'tail' && running?.abort(), onWritten);
@@ -66,6 +73,9 @@ function recordsCard(topic, query, onWritten) {
     progress.max = passed + left || 1;
     progress.value = passed + left ? passed : Number(Boolean(asked.cursors));
     say(step, running ? 'Stop' : isTail ? 'Resume' : asked.search ? 'Search on' : 'More');
+    say(more, records.length < MAX_ROWS ? 'More' : 'More, in place of the first rows');
+    dropped.hidden = found === records.length;
+    say(dropped, `The list holds ${MAX_ROWS} rows, so it has dropped the ${isTail ? 'oldest' : 'first'} ${plural(found - records.length, 'record')}.`);
     const isOver = !running && !isTail && asked.cursors && !left && !problem.textContent;
     if (isOver && [step, more].includes(document.activeElement)) byId('show').focus({preventScroll: true});
     more.hidden = Boolean(isOver) || isTail || !records.length;
@@ -108,14 +118,18 @@ function recordsCard(topic, query, onWritten) {
     own.abort();
   }
 
-  const begin = event => {
-    event?.preventDefault();
+  const readForm = () => {
     const from = {oldest: 'earliest', offset: {offset: numberIn(offset)}, time: {time: timeIn(time)}}[start.value];
-    asked = {
+    return {
       topic, partition: numberIn(partition), start: from ? {from} : start.value,
       search: search.value ? toBase64(utf8(search.value)) : null, search_in: place.value, ignore_case: !matchCase.control.checked,
     };
+  };
+  const begin = event => {
+    event?.preventDefault();
+    asked = readForm();
     if (event) {
+      const {from} = asked.start;
       remember({start: start.value, at: from?.offset ?? from?.time, partition: asked.partition, search: search.value || null, in: search.value ? place.value : null, case: asked.ignore_case ? null : 1});
     }
     running?.abort();
@@ -125,7 +139,7 @@ function recordsCard(topic, query, onWritten) {
     draw();
     read();
   };
-  const options = [field('Look in', place), matchCase, field('Start', start), field('Offset', offset), field('Time', time), field('Partition', partition)];
+  const options = [field('Look in', place), matchCase, field('Start', start), field('Offset', offset), timeField(time), field('Partition', partition)];
   const form = h('form', {class: 'controls', onsubmit: begin},
     search, options, h('button', {id: 'show', type: 'submit', class: 'primary'}, 'Show'), disclosure('options', 'Options'));
   const display = h('div', {class: 'bar push'}, formatLabels, wrap, exportButton, columnsButton);
@@ -134,7 +148,7 @@ function recordsCard(topic, query, onWritten) {
   offerFields();
   begin();
   const element = h('section', {class: 'card records', 'aria-label': 'Records'},
-    form, h('div', {class: 'bar progress'}, step, progress, status, rows.schemas, display), columns, problem, warning, exported, rows, more);
+    form, h('div', {class: 'bar progress'}, step, progress, status, rows.schemas, display), columns, problem, warning, exported, dropped, rows, more);
   element.refresh = () => asked.start === 'tail' || begin();
   return element;
 }

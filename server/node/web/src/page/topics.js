@@ -68,8 +68,8 @@ function topicPage(query) {
 async function createTopic() {
   const [name, settings] = [input('new-name', {required: true}), area('new-settings', 3)];
   const partitions = wholeInput('new-partitions', {min: 1, placeholder: 'default'});
-  const replicas = wholeInput('new-replicas', {min: 1, placeholder: 'default'});
-  const create = () => call('create-topic', {
+  const replicas = wholeInput('new-replicas', {min: 1, max: 2 ** 15 - 1, placeholder: 'default'});
+  const create = () => requestChange('create-topic', {
     name: name.value.trim(), partitions: numberIn(partitions), replicas: numberIn(replicas),
     settings: pairsIn(settings, 'Settings').map(([key, value]) => [key, value.trim()]),
   });
@@ -82,10 +82,11 @@ const shownTopic = topic => ({name: topic.topic, id: topic.id});
 
 /** `row` is one of `all` settings, or null if the user is to name one. */
 function changeSetting(topic, row, all) {
-  const fillIn = () => { value.value = all.find(each => each.name === name.value.trim())?.value ?? value.value; };
+  let isTyped = false;
+  const fillIn = () => { if (!isTyped) value.value = all.find(each => each.name === name.value.trim())?.value ?? ''; };
   const name = input('setting-name', {required: true, list: 'setting-names', value: row?.name, readonly: Boolean(row), onchange: fillIn});
-  const value = input('setting-value', {value: row?.value, autofocus: Boolean(row)});
-  const save = () => call('alter-topic', {topic: shownTopic(topic), name: name.value.trim(), value: value.disabled ? null : value.value.trim()});
+  const value = input('setting-value', {value: row?.value, autofocus: Boolean(row), oninput: () => { isTyped = value.value !== ''; }});
+  const save = () => requestChange('alter-topic', {topic: shownTopic(topic), name: name.value.trim(), value: value.disabled ? null : value.value.trim()});
   return dialog('Change a setting', [
     field('Setting', name), h('datalist', {id: 'setting-names'}, all.map(each => h('option', {value: each.name}))), field('Value', value),
     checkbox('setting-default', "Use the brokers' default", false, isDefault => { value.disabled = isDefault; }),
@@ -99,14 +100,14 @@ function addPartitions(topic) {
     h('p', null, `${topic.topic} has ${plural(topic.partitions, 'partition')}. Adding partitions changes which partition a key is sent to, `
       + 'so new records with a key may be read before older ones. Partitions cannot be removed later.'),
     field('Total partitions', count),
-  ], 'Add', () => call('add-partitions', {topic: shownTopic(topic), count: numberIn(count)}), true);
+  ], 'Add', () => requestChange('add-partitions', {topic: shownTopic(topic), count: numberIn(count)}), true);
 }
 
 async function deleteTopic(topic) {
   const typed = input('confirm-name');
   const remove = () => {
     if (typed.value.trim() !== topic.topic) throw new Error('That is not the name of this topic.');
-    return call('delete-topic', shownTopic(topic));
+    return requestChange('delete-topic', shownTopic(topic));
   };
   const content = [h('p', null, `This deletes all records of ${topic.topic}, in ${plural(topic.partitions, 'partition')}, and the offsets that groups have committed for it. It cannot be undone.`),
     field('Type the name to confirm', typed)];

@@ -1,7 +1,12 @@
 // What each page of the console says while something is wrong: `node faults.js SCENARIO ARGUMENT...`.
 'use strict';
-const {spawn} = require('node:child_process');
+const {execFileSync, spawn} = require('node:child_process');
+const {once} = require('node:events');
+const fs = require('node:fs');
+const net = require('node:net');
+const os = require('node:os');
 const {LAPTOP, PHONE, check, checkAccess, checkContrast, close, open, run, screenshot, seen, shows, until} = require('./browser');
+const {fill, press, submit} = require('./keyboard');
 
 const [scenario, ...args] = process.argv.slice(2);
 const PAGES = [
@@ -39,6 +44,25 @@ function closeAfterFaults(page) {
   return close(page);
 }
 
+/** The test cluster of the arguments: what it has printed, the program, and a call of its control API. */
+function testCluster() {
+  const [ready, binary] = [JSON.parse(args[0]), args[1]];
+  const call = async (name, body = {}) => {
+    const answer = await fetch(`${ready.control_url}/${name}`, {method: 'POST', body: JSON.stringify(body)});
+    check(answer.ok, `${name}: ${await answer.text()}`);
+  };
+  return {ready, binary, call};
+}
+
+/** Asks this very broker for a topic, with version 1 of Metadata, which has a missing one created. */
+async function askForTopic(address, topic) {
+  const frame = Buffer.from([0, 0, 0, 16 + topic.length, 0, 3, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 1, 0, topic.length, ...Buffer.from(topic)]);
+  const socket = net.connect(...address.split(':').reverse());
+  socket.write(frame);
+  await once(socket, 'data');
+  socket.destroy();
+}
+
 const scenarios = {
   /** The one node of three that is left. */
   async 'no-quorum'(browser) {
@@ -59,11 +83,7 @@ const scenarios = {
 
   /** Each fault of a test cluster, seen from broker 1. Broker 2 leads orders-1. */
   async 'test-cluster'(browser) {
-    const [ready, binary] = [JSON.parse(args[0]), args[1]];
-    const call = async (name, body = {}) => {
-      const answer = await fetch(`${ready.control_url}/${name}`, {method: 'POST', body: JSON.stringify(body)});
-      check(answer.ok, `${name}: ${await answer.text()}`);
-    };
+    const {ready, binary, call} = testCluster();
     const page = await open(browser, ready.console_urls[0], LAPTOP);
     const allIsWell = async () => {
       await goTo(page, {view: 'cluster'});
@@ -159,6 +179,112 @@ const scenarios = {
       await call(cure, {broker: 1});
       await allIsWell();
     }
+    await closeAfterFaults(page);
+  },
+
+  /** Broker 2 is cut off and then killed, and so is broker 3, seen from broker 1. */
+  async 'lost-brokers'(browser) {
+    const {ready, binary, call} = testCluster();
+    const bootstrap = ['--bootstrap-server', ready.bootstrap_servers.split(',')[0]];
+    const tool = line => execFileSync(binary, [...line.split(' '), ...bootstrap], {encoding: 'utf8'});
+    for (const [topic, replicas] of [['own', '1'], ['moved', '2:1,1:2'], ['halved', '2,1']]) tool(`topics --create --topic ${topic} --replica-assignment ${replicas}`);
+    await call('find_coordinator', {group: 'billing'});
+    tool('configs --alter --topic __consumer_offsets --add-config min.insync.replicas=2');
+    const page = await open(browser, ready.console_urls[0], LAPTOP);
+
+    await goTo(page, {topic: 'own', tab: 'partitions'});
+    await shows(page, '#tiles', 'Under-replicated✓none', 'Offline✓none');
+    await call('cut_link', {broker: 2, peer: 1});
+    await shows(page, '#health', 'Broker 2 is unreachable.');
+    const tiles = () => page.$eval('#tiles', tiles => tiles.textContent);
+    check(!(await tiles()).includes('✓'), `under the banner: ${await tiles()}`);
+    await shows(page, '#tiles', 'Under-replicated?unknown', 'Offline?unknown');
+    await call('heal_links');
+    await shows(page, '#tiles', 'Offline✓none');
+
+    await call('kill_broker', {broker: 2});
+    await shows(page, '#tiles', 'Under-replicatednone', 'Offlinenone');
+    await goTo(page, {topic: 'moved', tab: 'partitions'});
+    const leader = row => `#partitions tr:nth-child(${row}) [data-label=Leader]`;
+    await shows(page, leader(1), 'broker 1', '2 → 1, ', ' s ago', '2 is preferred');
+    const [moved, stayed] = await Promise.all([1, 2].map(row => page.$eval(leader(row), cell => cell.textContent)));
+    check(/^broker 1epoch \d+$/.test(stayed), `a partition that has not moved has ${stayed}`);
+    await until(page, 'an age that grows', (cell, before) => document.querySelector(cell).textContent !== before, leader(1), moved);
+    await look(page, 'moved');
+    await goTo(page, {view: 'cluster', filter: 'halved'});
+    await shows(page, leader(1), '2 → none, ');
+
+    // Twelve fair choices all miss the offline partition once in 4,096 times.
+    await goTo(page, {topic: 'halved', tab: 'partitions'});
+    for (let offset = 0; offset < 12; offset++) {
+      await press(page, '#produce');
+      await fill(page, '#new-value', 'v');
+      await submit(page);
+      await shows(page, '#done', `partition 1, offset ${offset}`);
+    }
+
+    // The new replica never reaches its leader, so it stays out of sync.
+    await call('cut_link', {broker: 3, peer: 1});
+    const folder = fs.mkdtempSync(`${os.tmpdir()}/highwater-plan-`);
+    fs.writeFileSync(`${folder}/plan.json`, JSON.stringify({version: 1, partitions: [{topic: 'own', partition: 0, replicas: [1, 3]}]}));
+    execFileSync(binary, ['reassign-partitions', '--execute', '--reassignment-json-file', `${folder}/plan.json`, ...bootstrap]);
+    fs.rmSync(folder, {recursive: true});
+    await call('kill_broker', {broker: 3});
+    await goTo(page, {topic: 'own', tab: 'partitions'});
+    await shows(page, '#partitions', 'Broker 3 being added');
+    check(tool('topics --describe --topic own --under-replicated-partitions') === '', 'the tool counts the new replica');
+    await shows(page, '#tiles', 'Replicas1Under-replicatednone');
+    await look(page, 'adding');
+
+    const producer = spawn(binary, ['produce', 'orders', '-X', 'acks=all', ...bootstrap], {stdio: ['pipe', 'ignore', 'ignore']});
+    try {
+      producer.stdin.end('refused\n');
+      await goTo(page, {topic: 'orders', tab: 'partitions'});
+      await shows(page, '#findings', 'Writes with acks=all were refused: topic', '__consumer_offsets');
+      const first = await page.$eval('#findings dd:nth-of-type(2) div', line => line.textContent);
+      check(first.includes('orders') && !first.includes('Its '), `the page begins with: ${first}`);
+      await look(page, 'two-down');
+    } finally {
+      producer.kill('SIGKILL');
+    }
+    await closeAfterFaults(page);
+  },
+
+  /** Broker 1 is asked for a topic that exists, before it has heard of it. */
+  async created(browser) {
+    const {ready, call} = testCluster();
+    const [first] = ready.bootstrap_servers.split(',');
+    const page = await open(browser, ready.console_urls[1], LAPTOP);
+    await call('delay_link', {broker: 1, peer: 'controller', ms: 500});
+    await page.evaluate(() => call('create-topic', {name: 'planned', replicas: 1}));
+    await askForTopic(first, 'planned');
+    await call('heal_links');
+    await askForTopic(first, 'other');
+    await goTo(page, {topic: 'other'});
+    await shows(page, '#facts', 'It was created automatically.');
+    await goTo(page, {topic: 'planned'});
+    await shows(page, '#facts', 'No record has been written to it.');
+    check(!(await page.$eval('#facts', facts => facts.textContent)).includes('automatically'), 'a topic that was created is said to be automatic');
+    await closeAfterFaults(page);
+  },
+
+  /** Broker 1 leads the topics. faults.rs says where their followers are. */
+  async disks(browser) {
+    const [url, second, third] = args;
+    const page = await open(browser, url, LAPTOP);
+    const explains = async (topic, ...parts) => {
+      // The write waits until the follower has left the ISR, which the console may give up on.
+      await page.evaluate(topic => Promise.allSettled([call('produce', {topic, value: ''})]), topic);
+      await goTo(page, {topic, tab: 'partitions'});
+      await shows(page, '.replica.out', 'out of sync', ...parts);
+      await look(page, `disk-${topic}`);
+    };
+    await explains('full', `no space left in ${third}`);
+    fs.rmSync(`${second}/failed-0`, {recursive: true});
+    await explains('failed', 'its log has failed');
+    // The first record has this file written, and whoever opens a pipe waits for its other end.
+    execFileSync('mkfifo', [`${second}/hung-0/leader-epoch-checkpoint.tmp`]);
+    await explains('hung', `its disk hangs in ${second}`);
     await closeAfterFaults(page);
   },
 };

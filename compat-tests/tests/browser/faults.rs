@@ -37,8 +37,8 @@ fn the_last_node_of_three_shows_nothing_as_current() {
     });
 }
 
-#[test]
-fn every_page_says_what_each_fault_of_the_test_cluster_has_broken() {
+/// Runs a scenario on a test cluster of three brokers, after `prepare` has had a connection to the first.
+fn on_test_cluster(scenario: &str, prepare: impl FnOnce(&mut Connection)) {
     let binary = highwater::binary().unwrap();
     let topic = "--topic=orders:3:3:min.insync.replicas=2";
     // It ends when its standard input closes, also if this test panics.
@@ -62,17 +62,53 @@ fn every_page_says_what_each_fault_of_the_test_cluster_has_broken() {
         .unwrap()
         .split_once(',')
         .unwrap();
-    let mut broker = Connection::open(first.parse().unwrap()).unwrap();
-    let mut coordinator = TxnProducer::coordinator(&mut broker, "payments");
-    let begin = TxnProducer::start(&mut coordinator, "payments").add_offsets("readers");
-    eventually(Cluster::PATIENCE, "an open transaction", || {
-        (coordinator.call(3, &begin).unwrap().error_code == code::NONE).then_some(())
-    });
-    node(
-        "faults.js",
-        &["test-cluster", &line, binary.to_str().unwrap()],
-    )
-    .unwrap();
+    prepare(&mut Connection::open(first.parse().unwrap()).unwrap());
+    node("faults.js", &[scenario, &line, binary.to_str().unwrap()]).unwrap();
     drop(cluster.stdin.take());
     assert!(wait_for_exit(&mut cluster, "the test cluster").success());
+}
+
+#[test]
+fn every_page_says_what_each_fault_of_the_test_cluster_has_broken() {
+    on_test_cluster("test-cluster", |broker| {
+        let mut coordinator = TxnProducer::coordinator(broker, "payments");
+        let begin = TxnProducer::start(&mut coordinator, "payments").add_offsets("readers");
+        eventually(Cluster::PATIENCE, "an open transaction", || {
+            (coordinator.call(3, &begin).unwrap().error_code == code::NONE).then_some(())
+        });
+    });
+}
+
+#[test]
+fn a_topics_page_tells_what_lost_brokers_mean_for_that_topic() {
+    on_test_cluster("lost-brokers", |_| {});
+}
+
+#[test]
+fn only_a_topic_that_was_created_automatically_is_said_to_be() {
+    on_test_cluster("created", |_| {});
+}
+
+/// Broker 3 is always below its floor of free space. Broker 2 loses a directory, and then its disk hangs.
+#[test]
+fn a_topics_page_says_which_disk_is_full_has_failed_or_hangs() {
+    let http = format!("127.0.0.1:{}", free_port().unwrap());
+    let options = ClusterOptions::new()
+        .with_controller_apart()
+        .set("min.insync.replicas", 1)
+        .set_on(1, "http.console.access", "write")
+        .set_on(1, "http.listeners", &http)
+        .set_on(3, "log.dir.min.free.bytes", 1_u64 << 60);
+    for_highwater_cluster(&options, |cluster| {
+        for (topic, follower) in [("full", 3), ("failed", 2), ("hung", 2)] {
+            cluster.create_topic(topic, &[&[1, follower]], &[]);
+        }
+        let [second, third] = [2, 3].map(|id| cluster.data(id).unwrap().to_str().unwrap());
+        node(
+            "faults.js",
+            &["disks", &format!("http://{http}/"), second, third],
+        )
+        .unwrap();
+        cluster.kill(2).unwrap();
+    });
 }

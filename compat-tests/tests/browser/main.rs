@@ -7,6 +7,7 @@ mod calls;
 mod clients;
 mod console;
 mod faults;
+mod forms;
 mod learner;
 mod lessons;
 mod pages;

@@ -165,7 +165,10 @@ const scenarios = {
           || document.querySelector('#steps .stuck'), step);
         const failed = await page.evaluate(() => document.querySelector('#steps .stuck') && document.getElementById('lesson').innerText);
         check(!failed, `${lesson} failed:\n${failed}`);
-        if (lesson === 'network-partition' && step === 4) await screenshot(page, 'playground-lesson');
+        if (lesson === 'network-partition' && step === 4) {
+          await shows(page, '#lane-3', 'HW 5');
+          await screenshot(page, 'playground-lesson');
+        }
         if (lesson === 'epoch-fencing' && step === steps) {
           await until(page, 'both answers in the narration', () => ['epoch 0 ends at offset 3', 'answers FENCED_LEADER_EPOCH']
             .every(answer => document.getElementById('events').textContent.includes(answer)));

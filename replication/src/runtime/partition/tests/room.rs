@@ -16,6 +16,7 @@ fn a_follower_without_room_is_sent_no_more_than_markers() {
     };
     let partition = PartitionRecord {
         topic_id,
+        partition_id: 0,
         replicas: vec![1, 2, 3],
         isr: vec![1, 2],
         leader: 1,

@@ -65,11 +65,18 @@ const scenarios = {
       ['of a share group', origin('__dlq.errors.', 'orders', '1'), 1],
       ['of Spring', origin('kafka_dlt-original-', 'orders', '\0\0\0\x02'), 2],
       ['of a retry', [...origin('kafka_original-', 'orders', '\0\0\0\x03'), ...origin('kafka_original-', 'orders-retry', '\0\0\0\0')], 3],
+      ['of two kinds', [...origin('__dlq.errors.', 'older', '0'), ...origin('kafka_dlt-original-', 'orders', '\0\0\0\x02')], 2],
     ]) {
       await again(value, headers);
       await shows(page, '#comparison', `Goes to orders, partition ${partition}.`);
       await arrives(value, partition);
     }
+
+    const named = [...origin('__dlq.errors.', 'orders', '1'), ['__dlq.errors.offset', '0']].map(([name, value]) => [name, btoa(value)]);
+    const empty = await page.evaluate(headers => call('produce', {topic: 'dead', key: null, value: null, headers}), named);
+    await visit(page, {topic: 'dead', partition: 0, offset: empty.offset});
+    await press(page, '.again');
+    await shows(page, 'body', 'This dead letter has no copy of its record.');
 
     const {partition: ofKey} = await page.evaluate(() => call('produce', {topic: 'orders', key: btoa('k'), value: ''}));
     await again('without headers', []);

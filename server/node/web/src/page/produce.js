@@ -8,10 +8,11 @@ const CHECK_MS = 400;
 /** The beginnings of the headers that end in `topic` and `partition`: of share groups, Spring, and Spring's retry topics. */
 const DEAD_LETTER_HEADERS = ['__dlq.errors.', 'kafka_dlt-original-', 'kafka_original-'];
 
-/** The topic and the partition that a dead letter came from; the partition may be unknown. Spring adds its headers at each step, so the first count. */
+/** The topic and the partition that a dead letter came from; the partition may be unknown. The latest kind of header counts. Spring adds its own at each step, so of one kind the first does. */
 function deadLetterOrigin(headers) {
   const bytesOf = wanted => fromBase64(headers.find(([name]) => headerName(name) === wanted)?.[1]?.base64 ?? '');
-  for (const prefix of DEAD_LETTER_HEADERS) {
+  const indexOf = prefix => headers.findIndex(([name]) => headerName(name) === `${prefix}topic`);
+  for (const prefix of [...DEAD_LETTER_HEADERS].sort((one, other) => indexOf(other) - indexOf(one))) {
     const [topic, bytes] = [textOf(bytesOf(`${prefix}topic`)), bytesOf(`${prefix}partition`)];
     const digits = /^\d+$/.exec(textOf(bytes) ?? '')?.[0];
     if (topic) return {topic, partition: digits ?? (bytes.length === 4 ? viewOf(bytes).getInt32(0) : null)};
@@ -64,6 +65,9 @@ async function writeRecord(record) {
 async function produce(topic, earlier) {
   const reason = earlier && whyNotAgain(earlier);
   if (reason) throw new Error(`This record cannot be sent again from here: ${reason}. Use highwater consume --json and highwater produce --json.`);
+  if (earlier && !earlier.key && !earlier.value && earlier.headers.some(([name]) => headerName(name) === '__dlq.errors.offset')) {
+    throw new Error('This dead letter has no copy of its record. Open the record that its headers name, and send that again.');
+  }
   const {signal} = visit;
   const origin = (earlier && deadLetterOrigin(earlier.headers)) ?? {topic, partition: earlier?.partition};
   const subjects = about.has_schemas ? await call('topic-subjects', {name: origin.topic}, signal).catch(error => ({problem: error.message})) : null;
@@ -89,11 +93,12 @@ async function produce(topic, earlier) {
     const parts = Object.entries({key, value, headers});
     const names = test => parts.filter(([, part]) => test(part)).map(([name]) => `the ${name}`).join(' and ');
     const [changed, mixed] = [names(part => !part.isUnchanged()), names(part => part.losesLineEnds())];
+    const unchosen = key.format.value === 'null' ? 'in any partition' : 'where the key chooses the partition';
     comparison.className = `small ${changed ? 'warn' : 'info'}`;
     say(comparison, [
       changed ? `Differs from the original in ${changed}.` : 'Has the same bytes as the original.',
       mixed && `The mixed line ends in ${mixed} all become LF; edit as Hex to keep them.`,
-      `Goes to ${targetName()}, ${partition.value === '' ? 'where the key chooses the partition' : `partition ${partition.value}`}.`,
+      `Goes to ${targetName()}, ${partition.value === '' ? unchosen : `partition ${partition.value}`}.`,
     ].filter(Boolean).join(' '));
   };
   let edits = 0;

@@ -310,7 +310,9 @@ impl Parser<'_> {
             path: folded(path, self.ignores_case).into(),
             test,
             is_number: !is_quoted && compare_numbers(&operand, "0").is_some(),
-            is_ambiguous: !is_quoted && is_digits_with_comma(&operand),
+            is_ambiguous: !is_quoted
+                && matches!(test, Test::Order(_))
+                && is_digits_with_comma(&operand),
             operand: folded(&operand, self.ignores_case).into(),
             ignores_case: self.ignores_case,
         }))

@@ -85,7 +85,9 @@ impl Search {
             Ok(filter) => (Some(filter), None),
             Err(cause) => (None, resembles_filter(words).then_some(cause)),
         };
-        if let Some(operand) = filter.as_ref().and_then(Filter::ambiguous_operand) {
+        // A bare `ids=1,2` is how headers, URLs and log lines have it.
+        let is_pair = !words.contains(|it: char| it.is_whitespace() || "<>!".contains(it));
+        if !is_pair && let Some(operand) = filter.as_ref().and_then(Filter::ambiguous_operand) {
             return Err(AmbiguousNumber(operand.to_owned()));
         }
         Ok(Search {
@@ -368,7 +370,12 @@ mod tests {
     #[test]
     fn digits_with_a_comma_are_refused_unless_they_are_quoted_or_no_operand() {
         let is_refused = |text: &str| Search::new(text.as_bytes(), true, Place::Anywhere).is_err();
-        for text in ["a > 5,000", "a = x or (b<-1,234.50)", "a=1,5&&b=2"] {
+        for text in [
+            "a > 5,000",
+            "a = x or (b<-1,234.50)",
+            "a>1,5&&b=2",
+            "a = 1,5",
+        ] {
             assert!(is_refused(text), "{text}");
         }
         for text in [
@@ -376,6 +383,8 @@ mod tests {
             "a = x,1",
             "a = 1,x",
             "a = ,",
+            "ids=1,2",
+            "csv contains 1,2",
             "5,000",
             "a = 1,5 b",
         ] {

@@ -132,8 +132,12 @@ fn loss(lost: &[&Produced], leader: i32, epoch: i32) -> Option<Event> {
     let (broker, offset) = (first.broker?, first.place?.offset);
     let (what, them) = match lost.iter().map(|request| request.count).sum() {
         1_usize => (format!("{} is", first.first), "it"),
+        // The page follows only the latest requests, and misses some of a fast series with `acks=0`.
         count => (
-            format!("{count} records, {} to {}, are", first.first, last.last),
+            format!(
+                "At least {count} records, from {} to {}, are",
+                first.first, last.last
+            ),
             "them",
         ),
     };
@@ -253,7 +257,11 @@ pub(crate) mod tests {
         let mut requests = [1, 2].map(|at| produced(at, -1, Outcome::Acknowledged(at as i64)));
         let mut view = after_election(1, 1);
         let event = follow(&mut requests, &view).expect("a loss");
-        assert!(event.text.starts_with("2 records, m1 to m2, are lost."));
+        assert!(
+            event
+                .text
+                .starts_with("At least 2 records, from m1 to m2, are lost.")
+        );
         assert!(event.rule.contains("unclean election"), "{event:?}");
         elect(&mut view, 0, Some(1), 2, &[1]);
         view.brokers[0].epochs = vec![(0, 0), (2, 3)];

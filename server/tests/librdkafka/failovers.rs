@@ -104,11 +104,14 @@ fn after_a_restart_a_producer_that_falls_silent_in_its_transaction_is_disconnect
         of_older.call(3, &older).unwrap();
         of_older.call(3, &producer.add_offsets("g")).unwrap();
         ended.call(3, &producer.end(false)).unwrap();
-        let mut seeking = connect_as(LIBRDKAFKA, address);
-        TxnProducer::coordinator(&mut seeking, "t");
-        for mut silent in [seeking, adding(LIBRDKAFKA)] {
+        let used = in_use(address);
+        for mut silent in [connect_as(LIBRDKAFKA, address), adding(LIBRDKAFKA)] {
             assert!(silent.read_frame().unwrap().is_none());
         }
-        assert!([before, of_java, of_older, ended].iter().all(is_unanswered));
+        assert!(
+            [before, of_java, of_older, ended, used]
+                .iter()
+                .all(is_unanswered)
+        );
     });
 }

@@ -186,8 +186,8 @@ impl RequestContext {
         }
         if self.api_key == ApiKey::ApiVersions as i16 {
             *milestones.ready_at.lock() = Some(clock::now());
-        } else {
-            milestones.first_request_at.get_or_init(clock::now);
+        } else if milestones.first_request_at.set(clock::now()).is_ok() {
+            self.session.limit_silence(None);
         }
         if self.api_key == ApiKey::FindCoordinator as i16 {
             milestones.has_sought_coordinator.store(true, Relaxed);

@@ -181,8 +181,10 @@ impl Session {
         self.is_served.load(Relaxed)
     }
 
-    /// Has the connection closed if the client is silent for so long after a response. 0 ends that.
-    pub fn limit_silence(&self, limit_ms: u64) {
+    /// Has the connection closed if the client is silent for so long after a response. `None` ends that, and so does
+    /// the connection's first request after its handshakes.
+    pub fn limit_silence(&self, limit: Option<Duration>) {
+        let limit_ms = limit.map_or(0, |limit| limit.as_millis() as u64);
         self.silence_limit_ms.store(limit_ms, Relaxed);
     }
 

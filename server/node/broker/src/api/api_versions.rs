@@ -48,6 +48,7 @@ pub(crate) fn handle(
         response.error_code = error.code();
         return ctx.encode(&response).into();
     }
+    part.failovers.on_connected(ctx);
     response.api_keys = served.map(api_version).collect();
     if ctx.api_version > 0 {
         response.throttle_time_ms = ctx.throttle(&[QuotaKind::Request]);

@@ -169,7 +169,6 @@ pub(super) fn components(
             verifier: Arc::clone(&verifier),
             persister: persister.clone(),
             latest_offsets: Arc::new(latest_offsets),
-            failovers: Arc::clone(&failovers),
             replicas: Arc::clone(&replicas),
             auto_topics: auto_topics.clone(),
             controller: controller.clone(),

@@ -43,7 +43,6 @@ pub(crate) struct GroupsPart {
     pub(crate) verifier: Arc<TxnVerifier>,
     pub(crate) persister: Arc<dyn Persister>,
     pub(crate) latest_offsets: Arc<LatestOffsets>,
-    pub(crate) failovers: Arc<Failovers>,
     pub(crate) replicas: Arc<ReplicaManager>,
     pub(crate) auto_topics: AutoTopicCreation,
     pub(crate) controller: ControllerHandle,

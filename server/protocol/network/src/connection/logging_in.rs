@@ -97,6 +97,7 @@ impl Connection {
                 // Requests in flight may still mute the session of a login that was merely renewed.
                 if self.ctx.session.proof() != session.proof() {
                     tracing::debug!(peer = %self.ctx.peer, principal = session.principal(), "logged in");
+                    session.limit_silence(self.ctx.session.silence_limit());
                     (self.ctx.session, self.ctx.allowance) = (session, None);
                 }
                 self.ctx.record(About::default(), What::LoggedIn, "");

@@ -178,9 +178,6 @@ fn find(
 ) -> Result<Node, ResponseError> {
     let resource = resource(ctx, key_type, key).ok_or(ResponseError::InvalidRequest)?;
     part.authorizer.check(ctx, resource)?;
-    if key_type == TRANSACTION {
-        part.failovers.on_transactions_found(ctx);
-    }
     let leaders = Leaders::new(&part.controller, &part.replicas);
     let leader = leaders.coordinator(|image| match key_type {
         GROUP => image

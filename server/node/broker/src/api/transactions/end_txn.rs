@@ -19,7 +19,7 @@ pub(super) fn handle(
     ctx: &RequestContext,
     request: EndTxnRequest,
 ) -> Reply {
-    ctx.session.limit_silence(0);
+    ctx.session.limit_silence(None);
     let producer = ProducerIdAndEpoch {
         id: request.producer_id.0,
         epoch: request.producer_epoch,

@@ -10,7 +10,8 @@
 //! The ended thread may also stay in a transactional producer's cache of group coordinators. The producer then waits
 //! for it after AddOffsetsToTxn, and asks for the coordinator again only when one of its connections changes its state.
 //! So a connection that falls silent between that and EndTxn is closed. If the transaction's own coordinator has
-//! moved meanwhile, the connection on which the producer has asked for it takes that part.
+//! moved meanwhile, the connection to the new one is never used, so that is closed too. No other one must be: the
+//! producer needs it at that moment to ask.
 
 mod rules;
 
@@ -41,7 +42,7 @@ const COORDINATOR_CACHED: Duration = Duration::from_secs(15 * 60);
 /// Within this time, a producer has found the successor of its transactions' coordinator.
 const COORDINATOR_SOUGHT: Duration = Duration::from_secs(20);
 /// librdkafka asks for a coordinator again only after a second. Far more than a round trip.
-const COORDINATOR_AWAITED_MS: u64 = 3000;
+const COORDINATOR_AWAITED: Duration = Duration::from_secs(3);
 
 /// The leaders that this broker has just lost, and those that have just been replaced.
 pub(crate) struct Failovers {
@@ -145,8 +146,8 @@ impl Failovers {
         self.limit_silence_after_restart(ctx, COORDINATOR_CACHED);
     }
 
-    /// To be called when a client asks for the coordinator of its transactions.
-    pub(crate) fn on_transactions_found(&self, ctx: &RequestContext) {
+    /// To be called for ApiVersions. The first request after the handshakes lifts the limit that this may set.
+    pub(crate) fn on_connected(&self, ctx: &RequestContext) {
         self.limit_silence_after_restart(ctx, COORDINATOR_SOUGHT);
     }
 
@@ -156,7 +157,7 @@ impl Failovers {
             && !self.timing.is_kafkas()
             && ctx.is_librdkafka_from(REMOVES_BROKERS_SINCE)
         {
-            ctx.session.limit_silence(COORDINATOR_AWAITED_MS);
+            ctx.session.limit_silence(Some(COORDINATOR_AWAITED));
         }
     }
 

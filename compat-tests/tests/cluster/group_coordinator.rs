@@ -190,7 +190,8 @@ fn what_is_truncated_after_a_change_of_coordinator_was_not_acknowledged() {
         cut_off(cluster, old);
         let appended = |send: &dyn Fn(&mut Connection) -> anyhow::Result<i32>| {
             let before = sizes_on_disk(cluster, old, OFFSETS);
-            let mut connection = cluster.connect(old).unwrap();
+            // A client's connection would be closed before the truncation answers it.
+            let mut connection = cluster.connect(old).unwrap().named("broker-0-test");
             send(&mut connection).unwrap();
             eventually(Cluster::PATIENCE, "the append", || {
                 (sizes_on_disk(cluster, old, OFFSETS) > before).then_some(())

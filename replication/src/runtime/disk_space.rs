@@ -11,7 +11,7 @@ fn has_room(total_bytes: u64, usable_bytes: u64) -> bool {
     usable_bytes >= (total_bytes / FREE_SHARE).min(FREE_BYTES)
 }
 
-/// Whether the disk of `log` is known to be nearly full once so many `bytes` are appended.
+/// Whether the disk of `log` is known to be nearly full, or nearly at its floor, once so many `bytes` are appended.
 pub(super) fn is_short_of_space(log: &Log, bytes: u64) -> bool {
     let config = log.config();
     // The append may begin a segment.
@@ -20,6 +20,10 @@ pub(super) fn is_short_of_space(log: &Log, bytes: u64) -> bool {
     } else {
         0
     };
+    let above_floor = log.space_for_producers();
+    if bytes >= above_floor - above_floor / 4 {
+        return true;
+    }
     aside::run(|| fs::space(log.log_dir())).is_ok_and(|it| {
         !has_room(
             it.total_bytes,

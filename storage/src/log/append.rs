@@ -262,6 +262,11 @@ impl Log {
         self.location.load().log_dir.left_for_followers()
     }
 
+    /// The same for producers, by the last measurement.
+    pub fn space_for_producers(&self) -> u64 {
+        self.location.load().log_dir.left_for(Appender::Producer)
+    }
+
     /// Whether this log's disk is at its floor of free space, or a write has found it full. Does not touch the disk.
     pub fn is_disk_full(&self) -> bool {
         self.location.load().log_dir.is_full()

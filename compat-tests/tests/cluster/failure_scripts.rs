@@ -10,8 +10,8 @@ use serde_json::json;
 
 use crate::librdkafka::{Background, burst, wait_until_observed};
 use crate::support::{
-    LONG, elect_preferred, end_offset_of_epoch, epochs_of_batches, fetch, fetch_in_epoch, one,
-    produce, produce_all, sizes_on_disk,
+    LONG, NEVER_SENT_AWAY, elect_preferred, end_offset_of_epoch, epochs_of_batches, fetch,
+    fetch_in_epoch, one, produce, produce_all, sizes_on_disk,
 };
 
 const TOPIC: &str = "orders";
@@ -201,7 +201,7 @@ fn isolated_leader_acknowledges_nothing_and_drops_its_tail_when_the_network_heal
     let options = ClusterOptions::new().with_controller_apart().with_network();
     with_both_timeouts(&options, |cluster| {
         healthy(cluster);
-        let mut first = cluster.connect(1).unwrap();
+        let mut first = cluster.connect(1).unwrap().named(NEVER_SENT_AWAY);
         assert_eq!(produce_all(&mut first, TOPIC, "kept"), 0);
         cluster.network().unwrap().partition(&[1], &[2, 3, 3001]);
 

@@ -15,7 +15,7 @@ use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 
-use crate::support::{elect_preferred, sizes_on_disk};
+use crate::support::{NEVER_SENT_AWAY, elect_preferred, sizes_on_disk};
 
 const OFFSETS: &str = "__consumer_offsets";
 const TOPIC: &str = "consumed";
@@ -173,7 +173,7 @@ fn what_is_truncated_after_a_change_of_coordinator_was_not_acknowledged() {
         .set("group.consumer.session.timeout.ms", 600_000);
     for_each_cluster(&options, |cluster| {
         cluster.create_topic(TOPIC, &[&BROKERS, &BROKERS], &[]);
-        let mut connection = loaded_coordinator(cluster.address(1).unwrap());
+        let mut connection = loaded_coordinator(cluster.address(1).unwrap()).named(NEVER_SENT_AWAY);
         let old = coordinator_in_sync(cluster);
         let join = |member| coordinator::join(GROUP, member, TOPIC);
         let joined = connection.call(HEARTBEAT_VERSION, &join("kept")).unwrap();
@@ -190,8 +190,7 @@ fn what_is_truncated_after_a_change_of_coordinator_was_not_acknowledged() {
         cut_off(cluster, old);
         let appended = |send: &dyn Fn(&mut Connection) -> anyhow::Result<i32>| {
             let before = sizes_on_disk(cluster, old, OFFSETS);
-            // A client's connection would be closed before the truncation answers it.
-            let mut connection = cluster.connect(old).unwrap().named("broker-0-test");
+            let mut connection = cluster.connect(old).unwrap().named(NEVER_SENT_AWAY);
             send(&mut connection).unwrap();
             eventually(Cluster::PATIENCE, "the append", || {
                 (sizes_on_disk(cluster, old, OFFSETS) > before).then_some(())

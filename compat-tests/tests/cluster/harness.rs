@@ -54,7 +54,7 @@ fn a_broker_cut_off_from_the_others_is_fenced_until_the_network_heals() {
         cluster.wait_for_partition_via(&[2, 3], "cut", 0, "2 leads without 1", |view| {
             view.leader == 2 && view.isr == [2, 3] && view.offline == [1]
         });
-        let stale = cluster.partition(1, "cut", 0).unwrap();
+        let stale = cluster.wait_for_partition_via(&[1], "cut", 0, "1 answers", |_| true);
         assert_eq!(stale.leader, 1, "1 cannot know: {stale:?}");
         network.heal();
         cluster.wait_for_leader_and_isr("cut", 0, 2, &[1, 2, 3]);

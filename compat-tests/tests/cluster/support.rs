@@ -287,3 +287,6 @@ pub(crate) fn among_many(topic: &str, offset: i64) -> FetchRequest {
     let partitions = (0..20).map(|index| fetch_partition(index, offset));
     fetch_request(topic, partitions.collect())
 }
+
+/// A client id like a broker's. From its first request on, a broker that is cut off leaves that connection open.
+pub(crate) const NEVER_SENT_AWAY: &str = "broker-0-test";

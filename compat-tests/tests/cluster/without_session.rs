@@ -16,7 +16,8 @@ use kafka_protocol::protocol::Request;
 
 use crate::librdkafka;
 use crate::support::{
-    LATEST, LONG, among_many, fetch, offset_at, one, produce, produce_all, wait_for_end_of_session,
+    LATEST, LONG, NEVER_SENT_AWAY, among_many, fetch, offset_at, one, produce, produce_all,
+    wait_for_end_of_session,
 };
 
 const TOPIC: &str = "orders";
@@ -85,7 +86,8 @@ fn followers_confirm_a_leader_however_long_their_fetches_want_to_wait() {
 #[test]
 fn a_leader_that_was_frozen_takes_no_write_from_its_socket() {
     for_highwater_cluster(&options(), |cluster| {
-        let mut connection = start(cluster);
+        let mut connection = start(cluster).named(NEVER_SENT_AWAY);
+        produce_all(&mut connection, TOPIC, "second");
         cluster.pause(1).unwrap();
         cluster.network().unwrap().cut(1, CONTROLLER);
         cluster.wait_for_partition(TOPIC, 0, "another leader", |view| view.leader > 1);

@@ -40,7 +40,7 @@ fn a_follower_without_room_is_sent_no_more_than_markers() {
         let mut follower = follower_read(B3, offset, true);
         follower.fetch.can_append = can_append;
         let read = (fixture.partition).read_for_follower(read_request(offset), follower);
-        read.unwrap().records.is_some()
+        read.unwrap().records_bytes() > 0
     };
     assert!(is_sent(0, false, 0), "a batch of a marker's size");
     assert!(!is_sent(0, false, 1));

@@ -60,3 +60,6 @@ mod tests {
         );
     }
 }
+
+// Only for its features.
+use test_features as _;

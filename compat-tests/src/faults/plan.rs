@@ -187,7 +187,7 @@ mod tests {
     #[test]
     fn every_kind_and_node_has_its_turn_and_no_node_is_cut_from_itself() {
         let faults: Vec<Fault> = plan(1).take(500).collect();
-        for round in faults.chunks_exact(Kind::ALL.len()) {
+        for round in faults.as_chunks::<{ Kind::ALL.len() }>().0 {
             let kinds: BTreeSet<Kind> = round.iter().map(|fault| fault.kind).collect();
             assert_eq!(kinds.len(), Kind::ALL.len(), "{round:?}");
         }

@@ -26,15 +26,16 @@ impl VoterSet {
     }
 
     /// Encodes the voters and `is_dynamic` as the value of the tagged field `VOTERS_TAG`.
-    pub fn encode(&self) -> postcard::Result<Vec<u8>> {
+    pub fn encode(&self) -> std::io::Result<Vec<u8>> {
         let voters = self.voters.iter();
         let voters = Vec::from_iter(voters.map(|voter| (voter.id, &voter.host, voter.port)));
-        postcard::to_stdvec(&(voters, self.is_dynamic))
+        postcard::to_vec(&(voters, self.is_dynamic)).map_err(std::io::Error::other)
     }
 
     /// Reads the value of `VOTERS_TAG`.
-    pub fn decode(field: &[u8]) -> postcard::Result<Self> {
-        let (voters, is_dynamic): (Vec<_>, _) = postcard::from_bytes(field)?;
+    pub fn decode(field: &[u8]) -> std::io::Result<Self> {
+        let (voters, is_dynamic): (Vec<_>, _) =
+            postcard::from_bytes(field).map_err(std::io::Error::other)?;
         let voter = |(id, host, port)| QuorumVoter { id, host, port };
         Ok(Self {
             voters: voters.into_iter().map(voter).collect(),

@@ -72,8 +72,8 @@ impl Form {
         };
         // Without a branch for each byte, a chunk is tested at once.
         let is_plain =
-            |chunk: &&[u8]| !chunk.iter().fold(false, |any, byte| any | is_special(byte));
-        let skipped = CHUNK * raw.chunks_exact(CHUNK).take_while(is_plain).count();
+            |chunk: &&[u8; CHUNK]| !chunk.iter().fold(false, |any, byte| any | is_special(byte));
+        let skipped = CHUNK * raw.as_chunks().0.iter().take_while(is_plain).count();
         raw[skipped..]
             .iter()
             .position(is_special)

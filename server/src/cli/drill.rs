@@ -13,7 +13,7 @@ use super::{failed, print};
 pub(super) fn drill(arguments: &DrillArguments) -> ExitCode {
     // Exit code 1 is kept for a broken promise.
     ExitCode::from(run(arguments).unwrap_or_else(|error| {
-        failed(&error);
+        let _ = failed(&error);
         NOT_JUDGED
     }))
 }

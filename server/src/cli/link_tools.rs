@@ -62,9 +62,9 @@ mod tests {
             directory: dir.path().join("bin"),
             to: Some(PathBuf::from("/usr/bin/one")),
         };
-        link_tools(&arguments).expect("links");
+        assert_eq!(link_tools(&arguments).expect("links"), ExitCode::SUCCESS);
         arguments.to = Some(PathBuf::from("/usr/bin/highwater"));
-        link_tools(&arguments).expect("links");
+        assert_eq!(link_tools(&arguments).expect("links"), ExitCode::SUCCESS);
         let script = arguments.directory.join("kafka-delete-records.sh");
         assert_eq!(
             fs::read_link(&script).expect("a link"),

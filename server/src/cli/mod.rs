@@ -345,6 +345,11 @@ fn print(text: &str) -> ExitCode {
     }
 }
 
+/// Prints a word on work that goes on even if stdout fails, which is then reported on stderr.
+fn announce(text: &str) {
+    let _ = print(text);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 
 use super::cluster::output::print_line;
 use super::signals::StopSignals;
-use super::{LogFormat, logging, print};
+use super::{LogFormat, announce, logging};
 use crate::{COMMIT, runtime};
 
 /// How long the nodes may take to stop; then they are killed.
@@ -125,7 +125,7 @@ async fn serve(playground: &Playground, no_open: bool) -> anyhow::Result<()> {
     playground.start().await?;
     let (url, cluster) = (playground.url(), playground.cluster());
     let (bootstrap, data) = (cluster.bootstrap_servers(), cluster.plan.data_dir.display());
-    print(&format!(
+    announce(&format!(
         "\nThe playground is ready. Open\n  {url}\n\nIts brokers: {bootstrap} (data in {data})\n\
          Ctrl-C stops all.\n\n"
     ));

@@ -23,7 +23,7 @@ use super::ready::{Ready, STOPPING_LINE};
 use super::secure::{Secured, Wanted};
 use super::settings::Settings;
 use super::signals::StopSignals;
-use super::{StartArguments, add_scram, container, exposure, logging, loopback, print};
+use super::{StartArguments, add_scram, announce, container, exposure, logging, loopback};
 use crate::notices::log_notice;
 use crate::{COMMIT, runtime};
 
@@ -225,7 +225,7 @@ async fn serve(
     print_ready(current, &node, startup.secured, began.elapsed());
     // Set-ups written for Kafka's images and start script wait for its lines.
     if arguments.settings.container || arguments.settings.without_variables {
-        print(&container::started_lines(current));
+        announce(&container::started_lines(current));
     }
     notify_systemd(NotifyState::Ready);
 
@@ -242,7 +242,7 @@ async fn serve(
     tracing::info!(signal = received.name, "stopping");
     notify_systemd(NotifyState::Stopping);
     if arguments.until_stdin_closes {
-        print(&format!("{STOPPING_LINE}\n"));
+        announce(&format!("{STOPPING_LINE}\n"));
     }
     tokio::select! {
         stopped = node.stop() => {
@@ -318,5 +318,5 @@ fn print_ready(config: &BrokerConfig, node: &Node, secured: Option<&Secured>, to
     }
     .message();
     // A reader that has gone away does not matter.
-    print(&message);
+    announce(&message);
 }

@@ -21,7 +21,7 @@ use serde_json::json;
 use super::secure::{Secured, SecurityArguments};
 use super::shortcuts::{Topics, allow_registry, topic_variables};
 use super::signals::{Received, StopSignals};
-use super::{LogFormat, logging, print};
+use super::{LogFormat, announce, logging};
 use crate::COMMIT;
 
 /// Linux's signal for the end of a parent also comes when only the thread that started this process ends, so the
@@ -237,7 +237,7 @@ async fn serve(
     if let Some(warning) = &cluster.warning {
         ready["warning"] = json!(warning);
     }
-    print(&format!("{ready}\n"));
+    announce(&format!("{ready}\n"));
     is_ready.set(true);
     tokio::task::spawn_blocking(|| folder::sweep(&std::env::temp_dir()));
     anyhow::bail!(cluster.until_failed().await)

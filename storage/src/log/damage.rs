@@ -86,7 +86,8 @@ impl Damage {
         // The first bytes of an offset are zeros anyway.
         let first = (!self.offset.to_be_bytes().starts_with(first)).then_some(first);
         let others = size.saturating_sub(in_first).div_ceil(SECTOR_BYTES);
-        let mut sectors = (first.into_iter()).chain(rest.chunks_exact(SECTOR_BYTES).take(others));
+        let whole = rest.as_chunks::<SECTOR_BYTES>().0.iter().take(others);
+        let mut sectors = first.into_iter().chain(whole.map(|sector| &sector[..]));
         Ok(sectors.any(|sector| sector.iter().all(|byte| *byte == 0)))
     }
 

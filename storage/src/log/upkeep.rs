@@ -375,7 +375,8 @@ impl Log {
             return Ok(());
         };
         // A roll at this offset would write the same file, so the lock is kept while the log still ends there.
-        let writer = Some(self.writer.lock()).filter(|_| self.log_end_offset() == offset);
+        let writer = self.writer.lock();
+        let writer = (self.log_end_offset() == offset).then_some(writer);
         if self.active_segment()?.base_offset() >= offset {
             return Ok(());
         }

@@ -125,7 +125,7 @@ impl GroupScript {
         }));
         let (id, epoch, instance) = member.identity(step)?;
         request.member_id = s(&id);
-        request.generation_id = epoch;
+        request.generation_id_or_member_epoch = epoch;
         request.group_instance_id = instance.as_deref().map(s);
         let reply = naming.call(member, version, &request)?;
 

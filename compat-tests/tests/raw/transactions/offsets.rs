@@ -97,7 +97,7 @@ fn members(session: &mut Session, version: i16) {
     ] {
         let request = producer
             .commit_offset(group, TOPIC, 0, 1)
-            .with_generation_id(generation)
+            .with_generation_id_or_member_epoch(generation)
             .with_member_id(s(member))
             .with_group_instance_id(instance.map(s));
         session.note(case, |session| session.commit_offset(version, &request));

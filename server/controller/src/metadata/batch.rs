@@ -105,7 +105,7 @@ pub(super) fn snapshot_header_batch(
 ) -> Result<Bytes, MetadataError> {
     let mut value = vec![0, 0]; // version
     value.extend_from_slice(&last_contained_log_timestamp_ms.to_be_bytes());
-    let history = postcard::to_stdvec(history).map_err(bad_history)?;
+    let history = postcard::to_vec(history).map_err(bad_history)?;
     write_tagged_fields(&[(HISTORY_TAG.unsigned_abs(), Some(&history))], &mut value);
     control_batch(SNAPSHOT_HEADER, &value, 0, epoch, now_ms)
 }
@@ -130,7 +130,7 @@ pub(super) fn snapshot_history(batch: &Bytes) -> Result<Option<History>, Metadat
         .transpose()
 }
 
-fn bad_history(error: postcard::Error) -> MetadataError {
+fn bad_history(error: impl std::error::Error) -> MetadataError {
     MetadataError::corrupt("snapshot header", error.to_string())
 }
 

@@ -149,9 +149,9 @@ pub(super) fn encode(record: &Record) -> Result<Vec<u8>, MetadataError> {
         _ => DetailsById::new(),
     };
     let encoded = if details.is_empty() {
-        postcard::to_stdvec(record)
+        postcard::to_vec(record)
     } else {
-        postcard::to_stdvec(&(record, details))
+        postcard::to_vec(&(record, details))
     };
     encoded.map_err(|error| corrupt(format!("a record cannot be encoded: {error}")))
 }

@@ -120,8 +120,8 @@ mod tests {
         let voters = vec![Ids::from([1, 2])];
         let earlier = openraft::Membership::<u64, ()>::new(voters.clone(), ());
         let membership = Membership::new(voters, BTreeMap::from([(1, Member(Some(details)))]));
-        let bytes = postcard::to_stdvec(&earlier).expect("encoded");
-        assert_eq!(postcard::to_stdvec(&membership).expect("encoded"), bytes);
+        let bytes = postcard::to_vec(&earlier).expect("encoded");
+        assert_eq!(postcard::to_vec(&membership).expect("encoded"), bytes);
         let json = serde_json::to_string(&earlier).expect("encoded");
         assert_eq!(serde_json::to_string(&membership).expect("encoded"), json);
         let mut decoded: Membership = postcard::from_bytes(&bytes).expect("decoded");

@@ -107,10 +107,10 @@ pub(super) struct Responder {
     pub(super) status: LogStatus,
 }
 
-pub(super) fn encode_answer(answer: &Answer, responder: &Responder) -> postcard::Result<Vec<u8>> {
+pub(super) fn encode_answer(answer: &Answer, responder: &Responder) -> io::Result<Vec<u8>> {
     // Without it, a leader of 0.1.35 would not expect this node to call it.
     let calls_leader = true;
-    postcard::to_stdvec(&(answer, responder, calls_leader))
+    postcard::to_vec(&(answer, responder, calls_leader)).map_err(io::Error::other)
 }
 
 /// The inverse of [`encode_answer`]. A refusal becomes an error of the kind `PermissionDenied`. No [`Responder`] is

@@ -130,7 +130,7 @@ impl QuorumClient {
             target: self.target,
             message,
         };
-        let body = postcard::to_stdvec(&(envelope, trailer, sender)).map_err(io::Error::other)?;
+        let body = postcard::to_vec(&(envelope, trailer, sender)).map_err(io::Error::other)?;
         let kept = self
             .connection
             .take()

@@ -71,7 +71,7 @@ mod tests {
     #[test]
     fn a_refusal_is_encoded_as_earlier_releases_read_it() {
         let answer = Answer::from(Refusal::OtherNode { own: 3 });
-        let bytes = postcard::to_stdvec(&answer).expect("encoded");
+        let bytes = postcard::to_vec(&answer).expect("encoded");
         assert_eq!(bytes, b"\x05\x0ethis is node 3");
     }
 }

@@ -132,7 +132,7 @@ impl QuorumServer {
     pub fn unauthorized(principal: &str) -> Result<Vec<u8>, String> {
         let principal = principal.to_owned();
         let answer = Answer::from(Refusal::Unauthorized { principal });
-        postcard::to_stdvec(&answer).map_err(|error| error.to_string())
+        postcard::to_vec(&answer).map_err(|error| error.to_string())
     }
 
     /// Processes the quorum request in `body`, the bytes after the request header, and returns the encoded answer.
@@ -147,8 +147,9 @@ impl QuorumServer {
     }
 
     /// Decodes the parts of a request, processes it, and encodes the answer together with this node's status.
-    async fn respond(&self, body: &[u8]) -> postcard::Result<Vec<u8>> {
-        let (envelope, trailer, sender): (Envelope, _, _) = postcard::from_bytes(body)?;
+    async fn respond(&self, body: &[u8]) -> std::io::Result<Vec<u8>> {
+        let (envelope, trailer, sender): (Envelope, _, _) =
+            postcard::from_bytes(body).map_err(std::io::Error::other)?;
         let (asker, is_ping) = (envelope.sender, matches!(envelope.message, Message::Ping));
         let answer = self.answer(envelope, trailer, sender).await;
         let Node { roster, view, .. } = &*self.node;

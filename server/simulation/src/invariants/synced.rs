@@ -92,7 +92,13 @@ fn aborts_below(segment: &Path, offset: i64) -> Option<(PathBuf, Vec<u8>)> {
         let marker = entry[MARKER_AT..].first_chunk();
         marker.is_some_and(|marker| i64::from_be_bytes(*marker) < offset)
     };
-    let count = bytes.chunks_exact(ABORT_BYTES).take_while(is_below).count();
+    let count = bytes
+        .as_chunks::<ABORT_BYTES>()
+        .0
+        .iter()
+        .map(|entry| &entry[..])
+        .take_while(is_below)
+        .count();
     bytes.truncate(count * ABORT_BYTES);
     (count > 0).then_some((path, bytes))
 }

@@ -165,7 +165,7 @@ impl Tuner {
             _ => one_of(rng, CHOICES),
         };
         let (key, value) = (scope.key(setting), one_of(rng, values));
-        let value = Some(value).filter(|_| rng.u8(..4) > 0);
+        let value = (rng.u8(..4) > 0).then_some(value);
         self.sent.entry((scope, key)).or_default().insert(value);
         let config = AlterableConfig::default()
             .with_name(key.into())

@@ -23,7 +23,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use crate::cli::{FAILURE, print};
+use crate::cli::{FAILURE, announce};
 
 const CONTACT_FILE: &str = "cluster.lock";
 const MAX_REQUEST_BYTES: u64 = 64 * 1024;
@@ -169,7 +169,7 @@ pub(super) fn request_start(dir: &Path, nodes: &[String]) -> anyhow::Result<Exit
         match serde_json::from_str(&line.with_context(unreachable)?)? {
             Reply::Waiting(text) => tell(&text),
             Reply::Ready(text) => {
-                print(&format!("{text}\n"));
+                announce(&format!("{text}\n"));
                 answered += 1;
             }
             Reply::Failed(text) => {

@@ -15,9 +15,9 @@ use super::arguments::DEFAULT_DATA_DIR;
 use super::outage::{NO_MAJORITY, Outages};
 use super::plan::NodePlan;
 use super::story::Story;
+use crate::cli::announce;
 use crate::cli::log_events::LogEvent;
 use crate::cli::logging::{FILTER_VARIABLE, FORMAT_VARIABLE};
-use crate::cli::print;
 use crate::cli::ready::program;
 use crate::cli::secure::quoted;
 
@@ -88,7 +88,7 @@ impl Output {
 
     /// The start's own changes are those up to `metadata_offset`.
     pub(super) fn on_banner(&mut self, banner: &str, metadata_offset: Option<i64>) {
-        print(banner);
+        announce(banner);
         self.left_out = None;
         if let Some((story, _)) = &mut self.story {
             story.on_banner(metadata_offset);

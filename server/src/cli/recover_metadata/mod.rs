@@ -14,7 +14,7 @@ use highwater_storage::log_manager::is_in_use;
 use highwater_storage::{BrokerId, MetaProperties, TopicId};
 
 use self::plan::{Loss, Metadata};
-use super::{failed, in_full, leaving_to_owners, print};
+use super::{announce, failed, in_full, leaving_to_owners};
 
 /// What is rebuilt, and from what.
 #[derive(Debug, Args)]
@@ -152,7 +152,7 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
             "node {} is named twice: give only the directory with its metadata log",
             node.id
         );
-        print(&node.describe());
+        announce(&node.describe());
     }
     let from = arguments
         .from
@@ -167,7 +167,7 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
         Some(from) => from,
         None => most_complete(&nodes)?,
     };
-    print(&format!("Source: {}", chosen.describe()));
+    announce(&format!("Source: {}", chosen.describe()));
     let source = chosen
         .copy()
         .context("the source has no readable metadata")?;
@@ -194,7 +194,7 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
             .map(|node| node.id),
     );
     if !lost_data.is_empty() {
-        print(&describe_loss(source, &lost_data));
+        announce(&describe_loss(source, &lost_data));
     }
     let rebuilt = plan::rebuild(source, &lost_data)?;
     for node in &nodes {
@@ -208,12 +208,12 @@ fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
         }
     }
     if arguments.dry_run {
-        print("Dry run: nothing was changed.\n");
+        announce("Dry run: nothing was changed.\n");
         return Ok(());
     }
     let dirs = Vec::from_iter(nodes.iter().map(|node| node.dir.clone()));
     leaving_to_owners(&dirs, |_| replace(&nodes, &rebuilt))?;
-    print(&format!(
+    announce(&format!(
         "Rebuilt at end offset {}, epoch {}. Start the nodes once every controller is rebuilt.\n",
         rebuilt.history.end_offset(),
         rebuilt.image.epoch()
@@ -288,7 +288,7 @@ fn replace(nodes: &[Node], rebuilt: &Metadata) -> anyhow::Result<()> {
     for (node, dirs) in work {
         let context = || format!("cannot replace the metadata in {}", node.dir.display());
         if let Some(backup) = files::back_up(&node.dir).with_context(context)? {
-            print(&format!("Kept the old metadata in {}\n", backup.display()));
+            announce(&format!("Kept the old metadata in {}\n", backup.display()));
         }
         files::write(&dirs.manager, rebuilt).with_context(context)?;
     }

@@ -89,7 +89,7 @@ fn a_log_that_fails_to_cross_a_wide_gap_can_go_on_before_it() {
     impl Filling {
         fn take(&self) -> io::Result<()> {
             let take = |left: usize| left.checked_sub(1);
-            let taken = (self.0).fetch_update(Ordering::SeqCst, Ordering::SeqCst, take);
+            let taken = (self.0).try_update(Ordering::SeqCst, Ordering::SeqCst, take);
             taken.map(drop).or(Err(rustix::io::Errno::NOSPC.into()))
         }
     }

@@ -33,7 +33,7 @@ impl Host for Refusing {
         let take = |left: usize| left.checked_sub(1);
         (self
             .removals
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, take))
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, take))
         .or(Err(Errno::IO))?;
         std::fs::remove_file(path)
     }

@@ -57,7 +57,7 @@ impl Controller {
             self.registrations.fetch_add(1, Ordering::Relaxed);
             let is_refused = self
                 .refusals
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
+                .try_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
                     left.checked_sub(1)
                 })
                 .is_ok();

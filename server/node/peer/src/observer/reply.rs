@@ -81,9 +81,11 @@ pub(super) fn fetch(
 }
 
 /// The history of the controller that answered. Apache Kafka sends none.
-pub(super) fn history(response: &FetchResponse) -> postcard::Result<Option<ControllerHistory>> {
+pub(super) fn history(response: &FetchResponse) -> std::io::Result<Option<ControllerHistory>> {
     let field = response.unknown_tagged_fields.get(&HISTORY_TAG);
-    field.map(|field| postcard::from_bytes(field)).transpose()
+    field
+        .map(|field| postcard::from_bytes(field).map_err(std::io::Error::other))
+        .transpose()
 }
 
 /// What a fetch brought.

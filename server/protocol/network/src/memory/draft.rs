@@ -122,7 +122,7 @@ impl Draft {
         let (used, limit) = (&memory.drafts.used, memory.max_drafts());
         if self.large_limit.get().is_none() {
             let change = |used| Some(used - old + new).filter(|used| new < old || *used <= limit);
-            if used.fetch_update(Relaxed, Relaxed, change).is_ok() {
+            if used.try_update(Relaxed, Relaxed, change).is_ok() {
                 return true;
             }
             // Responses that wait to be read count too: one of them may be the previous large draft.

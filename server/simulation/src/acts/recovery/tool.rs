@@ -113,13 +113,12 @@ fn write_changes(root: &Path, before: &Tree, after: &Tree) -> io::Result<()> {
 
 // What the command expects of the command line around it. Its output becomes part of the story.
 
-fn print(text: &str) -> ExitCode {
+fn announce(text: &str) {
     tracing::info!("recover-metadata: {}", text.trim_end());
-    ExitCode::SUCCESS
 }
 
 fn failed(error: &anyhow::Error) -> ExitCode {
-    print(&in_full(error));
+    announce(&in_full(error));
     ExitCode::FAILURE
 }
 

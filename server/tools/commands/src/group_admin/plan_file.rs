@@ -279,7 +279,7 @@ mod tests {
     }
 
     fn read_for(text: &str, wanted: &[&str]) -> BTreeMap<String, Offsets> {
-        let single = Some(wanted[0]).filter(|_| wanted.len() == 1);
+        let single = (wanted.len() == 1).then(|| wanted[0]);
         let mut plan = parse(text, single).expect(text);
         plan.restore_names(&Vec::from_iter(wanted.iter().map(|id| (*id).to_owned())));
         plan.groups

@@ -202,7 +202,10 @@ impl MetadataFetch {
                 history: Arc::unwrap_or_clone(controller.metadata_log().history()),
             };
             let voters = controller.quorum().voter_set().borrow().encode();
-            match (postcard::to_stdvec(&history), voters) {
+            match (
+                postcard::to_vec(&history).map_err(std::io::Error::other),
+                voters,
+            ) {
                 (Ok(history), Ok(voters)) => {
                     response = response
                         .with_unknown_tagged_field(HISTORY_TAG, history.into())

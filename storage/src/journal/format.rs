@@ -24,7 +24,7 @@ use crate::types::{TopicId, TopicPartition};
 /// The file id, checksum and length.
 const FRAME_BYTES: usize = 16;
 
-/// The place in a log right behind a batch.
+/// The place in a log right behind a batch, or [before the first](Self::FIRST).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) segment_base_offset: i64,
@@ -34,6 +34,18 @@ pub(crate) struct Place {
 }
 
 impl Place {
+    /// The place of the batch at offset 0.
+    pub(crate) const FIRST: Self = Self {
+        segment_base_offset: 0,
+        position: 0,
+        previous: BatchId {
+            next_offset: 0,
+            epoch: -1,
+            crc: 0,
+        },
+        previous_size: 0,
+    };
+
     /// The place behind the batch with the header `previous`, which ends at `position`.
     pub(crate) fn behind(previous: &BatchHeader, segment_base_offset: i64, position: u32) -> Self {
         Self {

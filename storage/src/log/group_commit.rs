@@ -61,9 +61,21 @@ impl Log {
     /// # Errors
     /// Those of [`Log::flush`].
     pub fn flush_owed(&self) -> Result<(), StorageError> {
+        self.sync_segments_if(Self::is_flush_owed)
+    }
+
+    /// Syncs the files of a log that is still empty, so that its first batches can go into the journal too.
+    ///
+    /// # Errors
+    /// Those of [`Log::flush`].
+    pub fn flush_if_empty(&self) -> Result<(), StorageError> {
+        self.sync_segments_if(|log| log.log_end_offset() == 0)
+    }
+
+    fn sync_segments_if(&self, is_due: fn(&Self) -> bool) -> Result<(), StorageError> {
         let call = self.begin_call();
         let _flushing = self.flushing.lock();
-        if !self.is_flush_owed() {
+        if !is_due(self) {
             return Ok(());
         }
         self.check_open()?;
@@ -74,6 +86,7 @@ impl Log {
         drop((writer, call));
         let last_batch = last_batch.filter(|_| position > 0);
         let end = last_batch.map(|last| Place::behind(&last, active.base_offset(), position));
+        let end = end.or((end_offset == 0).then_some(Place::FIRST));
         let known = synced.place.map(|place| place.segment_base_offset);
         let recovery_point = self.recovery_point();
         let from = self.first_unsynced_offset().max(known.unwrap_or(0));

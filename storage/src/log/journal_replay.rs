@@ -15,7 +15,7 @@ use highwater_host::fs;
 use super::open::OpenLog;
 use crate::checkpoint::read_partition_metadata;
 use crate::errors::{StorageError, if_found};
-use crate::journal::Tail;
+use crate::journal::{Place, Tail};
 use crate::mapped_file::MappedFile;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, BatchId, Batches, verify_crc};
 use crate::segment::{LOG_SUFFIX, Segment, file_name};
@@ -71,7 +71,8 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail], limit: i64) -> io::Result<
     for tail in tails {
         let start = u64::from(tail.place.position);
         let before = start.saturating_sub(tail.place.previous_size.into());
-        if header_at(&file, before)?.map(|it| BatchId::of(&it)) != Some(tail.place.previous) {
+        let previous = header_at(&file, before)?.map(|it| BatchId::of(&it));
+        if tail.place != Place::FIRST && previous != Some(tail.place.previous) {
             continue;
         }
         let mut position = start;

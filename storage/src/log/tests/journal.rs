@@ -152,6 +152,18 @@ fn a_start_puts_back_what_the_segment_has_lost_as_often_as_it_takes() {
 }
 
 #[test]
+fn the_first_batch_of_a_log_that_was_synced_while_empty_takes_the_journal_too() {
+    let root = tempfile::tempdir().unwrap();
+    crash_after(root.path(), |_, log| {
+        log.flush_if_empty().unwrap();
+        assert_eq!(write(log, 0..3), 3);
+    });
+    keep_batches(root.path(), 0);
+    let (_logs, log) = start(root.path());
+    assert_eq!((values(&log), log.is_incomplete()), (vec![0, 1, 2], false));
+}
+
+#[test]
 fn a_start_mends_a_batch_that_is_torn_at_any_byte() {
     let size = batch(0, 1).len();
     for torn in (1..size).flat_map(|at| [0..at, at..size]) {

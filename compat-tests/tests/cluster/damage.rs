@@ -2,10 +2,11 @@
 
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
 use compat_tests::own_tools;
-use compat_tests::raw::code;
+use compat_tests::process::eventually;
+use compat_tests::raw::{Batch, Record, code};
 
 use crate::librdkafka::read_later;
-use crate::support::{fetch, produce_all};
+use crate::support::{LONG, elect_preferred, fetch, produce, produce_all};
 
 const ALL: [i32; 3] = [1, 2, 3];
 
@@ -111,6 +112,80 @@ fn a_batch_without_a_sound_copy_stops_readers_until_it_is_given_up() {
             assert_eq!(read_later(cluster, topic, 9).join().unwrap(), others);
             let (status, text) = run(cluster, "replicas", &[topic, "--verify"]);
             assert_eq!(status, 0, "{text}");
+        }
+    });
+}
+
+#[test]
+fn a_leader_or_follower_whose_tombstone_the_others_have_removed_becomes_whole_without_a_write() {
+    let options = ClusterOptions::new()
+        .with_controller_apart()
+        .set("log.cleaner.backoff.ms", 100)
+        .set_on(1, "log.cleaner.backoff.ms", 3_600_000);
+    for_highwater_cluster(&options, |cluster| {
+        let settings = [
+            ("cleanup.policy", "compact"),
+            ("segment.ms", "1"),
+            ("delete.retention.ms", "0"),
+            ("min.cleanable.dirty.ratio", "0"),
+        ];
+        let logs = |cluster: &Cluster, id, topic| {
+            let folder = segment(cluster, id, topic).with_file_name("");
+            let files = std::fs::read_dir(folder)
+                .unwrap()
+                .map(|it| it.unwrap().path());
+            Vec::from_iter(files.filter(|it| it.extension().is_some_and(|it| it == "log")))
+        };
+        let find = |path: &_, text: &str| {
+            let bytes = std::fs::read::<&std::path::PathBuf>(path).ok()?;
+            let at = (bytes.windows(text.len())).position(|it| it == text.as_bytes())?;
+            Some((bytes, at))
+        };
+        let has_key = |cluster: &Cluster, id, topic| {
+            (logs(cluster, id, topic).iter()).any(|it| find(it, "deleted").is_some())
+        };
+        let topics = [("led", ALL), ("followed", [2, 1, 3])];
+        for (topic, replicas) in topics {
+            cluster.create_topic(topic, &[&replicas], &settings);
+            let mut leader = cluster.connect(replicas[0]).unwrap();
+            let mut put = |record| {
+                let now_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+                let batch = Batch::of(vec![record]).at(now_ms, &[]).encode();
+                let reply = produce(&mut leader, topic, -1, LONG, batch);
+                assert_eq!(reply.error_code, code::NONE);
+            };
+            put(Record::new("deleted", "value"));
+            put(Record {
+                value: None,
+                headers: vec![("tombstone".to_owned(), None)],
+                ..Record::new("deleted", "")
+            });
+            eventually(Cluster::PATIENCE, "the tombstone is removed", || {
+                put(Record::new("tick", "tock"));
+                (!has_key(cluster, 2, topic) && !has_key(cluster, 3, topic)).then_some(())
+            });
+        }
+        cluster.stop(1).unwrap();
+        for (topic, _) in topics {
+            let mut files = logs(cluster, 1, topic).into_iter();
+            let found = files.find_map(|path| Some((find(&path, "tombstone")?, path)));
+            let ((mut bytes, at), path) = found.unwrap();
+            bytes[at] ^= 8;
+            std::fs::write(path, bytes).unwrap();
+        }
+        cluster
+            .set_property(1, "log.cleaner.enable", false)
+            .unwrap();
+        cluster.start_again(1).unwrap();
+        for (topic, _) in topics {
+            cluster.wait_for_partition(topic, 0, "1 is in sync", |it| it.isr.contains(&1));
+        }
+        assert_eq!(elect_preferred(cluster, "led"), code::NONE);
+        for (topic, _) in topics {
+            eventually(Cluster::PATIENCE, "all replicas are readable", || {
+                (run(cluster, "replicas", &[topic, "--verify"]).0 == 0).then_some(())
+            });
+            assert!(!has_key(cluster, 1, topic), "{topic}");
         }
     });
 }

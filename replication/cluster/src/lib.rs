@@ -9,7 +9,7 @@
 //! |---|---|
 //! | the metadata | [`records`], [`image`], [`apply`], [`delta`] |
 //! | a broker's life | [`registration`], [`heartbeat`], [`liveness`], [`broker_changes`] |
-//! | ISRs and elections | [`ElectionContext`], `partition_change`, [`alter_partition`], [`elect_leaders`], [`election_passes`], [`unclean_recovery`] |
+//! | ISRs and elections | [`ElectionContext`], `partition_change`, [`alter_partition`], [`elect_leaders`], [`election_passes`], [`handovers`], [`unclean_recovery`] |
 //! | topics | [`create_topics`], [`create_partitions`], [`delete_topics`], [`reassign`], [`configs`] |
 //! | clients | [`acls`], [`quotas`], [`scram`], [`delegation_tokens`] |
 //!
@@ -63,6 +63,7 @@ pub mod election_passes;
 pub mod error;
 pub mod features;
 pub mod full_disks;
+pub mod handovers;
 pub mod heartbeat;
 pub mod image;
 pub mod intact;

@@ -1,7 +1,8 @@
 //! Repairs the damage that reads have found in this broker's logs, with batches from any other replica.
 //!
 //! The fetches have the replica id -2, which followers serve too. So neither the leader nor the ISR
-//! changes, and replicas that are damaged in different places mend each other.
+//! changes, and replicas that are damaged in different places mend each other. Only a log that the others have compacted
+//! differently is copied anew, for which a leader first [hands over](crate::cluster::handovers).
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -22,6 +23,7 @@ use super::leader_endpoint::{
     FetchPartition, FetchRequest, FetchedRecords, LeaderEndpoint, LeaderEndpointFactory,
     TopicIdPartition,
 };
+use crate::cluster::handovers::Handovers;
 use crate::state::follower::{FetchPosition, LeaderError};
 use crate::state::repair::{Compacted, Tries, likeness};
 
@@ -38,7 +40,7 @@ const PROBES: i64 = 16;
 /// So many logs are repaired at a time.
 const AT_ONCE: usize = 4;
 
-type Key = (TopicId, i32);
+pub(super) type Key = (TopicId, i32);
 
 /// The logs with damage.
 #[derive(Debug, Default)]
@@ -54,6 +56,17 @@ struct Damaged {
     /// Notified when more damage is found.
     found: Arc<Notify>,
 }
+
+/// What the attempts have found since the damage of a log last changed.
+#[derive(Default)]
+struct Attempts {
+    tries: Tries,
+    /// How far other replicas have read their logs.
+    readable_below: BTreeMap<BrokerId, i64>,
+}
+
+/// Has a follower ask its leader anew, since a fetch session does not mention a partition in which nothing happens.
+pub(super) type Refetch = Arc<dyn Fn(Key) + Send + Sync>;
 
 /// What another replica has of some offsets.
 enum Answer {
@@ -78,6 +91,18 @@ impl Repairs {
             damaged.found.notify_one();
             repairs.added.notify_one();
         });
+    }
+
+    /// For each damaged log that has to be copied anew, the replica to copy it from. Does not touch the disk.
+    pub(super) fn sources(&self) -> Handovers {
+        let source = |(key, damaged): (&Key, &Damaged)| {
+            let mut damage = damaged.log.upgrade()?.damage().into_iter();
+            damage.find_map(|it| match it.copies {
+                Copies::WholeLog(broker) => Some((*key, broker)),
+                _ => None,
+            })
+        };
+        Handovers(self.logs.lock().iter().filter_map(source).collect())
     }
 
     /// Waits for a damaged log that nobody repairs yet.
@@ -109,18 +134,21 @@ pub(super) struct Repairer {
     endpoints: Arc<dyn LeaderEndpointFactory>,
     connected: Mutex<BTreeMap<BrokerId, Arc<dyn LeaderEndpoint>>>,
     turns: Semaphore,
+    refetch: Refetch,
 }
 
 impl Repairer {
     pub(super) async fn run(
         context: Arc<ReplicaContext>,
         endpoints: Arc<dyn LeaderEndpointFactory>,
+        refetch: Refetch,
     ) {
         let repairer = &Self {
             context,
             endpoints,
             connected: Mutex::default(),
             turns: Semaphore::new(AT_ONCE),
+            refetch,
         };
         let repairs = &repairer.context.repairs;
         let damaged = stream::repeat(()).then(|()| repairs.take_next());
@@ -129,10 +157,10 @@ impl Repairer {
 
     /// Returns when the log at `key` has no damage any more.
     async fn keep_trying(&self, key: Key, found: Arc<Notify>) {
-        let mut tries = Tries::default();
+        let mut attempts = Attempts::default();
         while let Some(log) = self.context.repairs.still_damaged(key) {
             let turn = self.turns.acquire().await;
-            let has_changed = match self.try_all(key.0, &log, tries).await {
+            let has_changed = match self.try_all(key.0, &log, &mut attempts).await {
                 Ok(has_changed) => has_changed,
                 Err(StorageError::Closed(_) | StorageError::Offline { .. }) => false,
                 Err(error) => {
@@ -142,10 +170,11 @@ impl Repairer {
             };
             drop((turn, log));
             if has_changed {
-                tries = Tries::default();
+                attempts = Attempts::default();
             } else {
                 // A timeout and new damage both call for another try.
-                let _ = timeout(Duration::from_millis(tries.on_failure()), found.notified()).await;
+                let pause = Duration::from_millis(attempts.tries.on_failure());
+                let _ = timeout(pause, found.notified()).await;
             }
         }
     }
@@ -155,11 +184,11 @@ impl Repairer {
         &self,
         topic_id: TopicId,
         log: &Arc<Log>,
-        tries: Tries,
+        attempts: &mut Attempts,
     ) -> Result<bool, StorageError> {
         let mut has_changed = false;
         for damage in on_disk(log, Log::check_damage_again).await? {
-            has_changed |= self.try_one(topic_id, log, &damage, tries).await?;
+            has_changed |= self.try_one(topic_id, log, &damage, attempts).await?;
         }
         if has_changed {
             on_disk(log, Log::check_damage_again).await?;
@@ -172,7 +201,7 @@ impl Repairer {
         topic_id: TopicId,
         log: &Arc<Log>,
         damage: &DamagedBatches,
-        tries: Tries,
+        attempts: &mut Attempts,
     ) -> Result<bool, StorageError> {
         let (topic_partition, offsets) = (log.topic_partition(), &damage.offsets);
         let repair = |batches: Vec<u8>, likeness| {
@@ -185,13 +214,13 @@ impl Repairer {
         if offsets.end <= log.log_start_offset() {
             return repair(Vec::new(), Likeness::Unknown).await;
         }
-        let (others, leader) = self.other_replicas(topic_id, topic_partition.partition);
-        let mut copies = Copies::None;
-        if !others.is_empty() && !tries.are_enough() {
+        let (others, sources) = self.other_replicas(topic_id, topic_partition.partition);
+        let (mut copies, mut differing) = (Copies::None, Vec::new());
+        if !others.is_empty() && !attempts.tries.are_enough() {
             copies = Copies::Unknown;
         }
         for broker in others {
-            let theirs = match self.copy_from(broker, topic_id, log, offsets).await {
+            let theirs = match self.copy_from(broker, topic_id, log, offsets).await? {
                 Answer::Batches(batches, likeness, otherwise) => {
                     if repair(batches, likeness).await? {
                         tracing::warn!(
@@ -204,17 +233,18 @@ impl Repairer {
                 }
                 Answer::Other(copies) => copies,
             };
-            copies = copies.max(match theirs {
-                // A new copy takes this log's sound batches away from the leader, which may need some.
-                Copies::Differing(_)
-                    if leader == Some(broker)
-                        && (damage.copies == Copies::DifferingOnLeader
-                            || self.is_readable_on(broker, topic_id, log).await) =>
-                {
-                    Copies::DifferingOnLeader
-                }
-                theirs => theirs,
-            });
+            if theirs == Copies::Differing(broker) && sources.contains(&broker) {
+                differing.push(broker);
+            }
+            copies = copies.max(theirs);
+        }
+        for broker in differing {
+            // A new copy takes this log's sound batches away from its source, which may need some.
+            let offset = attempts.readable_below.entry(broker).or_default();
+            if self.is_readable_on(broker, topic_id, log, offset).await {
+                copies = Copies::WholeLog(broker);
+                break;
+            }
         }
         if copies != damage.copies && copies != Copies::Unknown {
             tracing::error!(
@@ -223,32 +253,59 @@ impl Repairer {
             );
         }
         log.note_copies(offsets.start, copies);
+        // Later tries repeat it, since the disk may have had no room for the copy.
+        if matches!(copies, Copies::WholeLog(_))
+            && (copies != damage.copies || attempts.tries.are_enough())
+        {
+            let (refetch, key) = (
+                Arc::clone(&self.refetch),
+                (topic_id, topic_partition.partition),
+            );
+            on_disk(log, move |_| {
+                refetch(key);
+                Ok(())
+            })
+            .await?;
+        }
         Ok(false)
     }
 
     /// Whether the replica on `broker` can read all offsets that `log` has committed. That makes it repair what it cannot.
-    async fn is_readable_on(&self, broker: BrokerId, topic_id: TopicId, log: &Log) -> bool {
-        let (mut offset, end) = (log.log_start_offset(), log.high_watermark());
-        while offset < end {
-            let Some(Ok(fetched)) = self.fetch(broker, topic_id, log, offset).await else {
+    /// `offset` is how far it has read.
+    async fn is_readable_on(
+        &self,
+        broker: BrokerId,
+        topic_id: TopicId,
+        log: &Log,
+        offset: &mut i64,
+    ) -> bool {
+        let end = log.high_watermark();
+        *offset = log.log_start_offset().max(*offset);
+        while *offset < end {
+            let Some(Ok(fetched)) = self.fetch(broker, topic_id, log, *offset).await else {
                 return false;
             };
             let last = Batches::new(&fetched.records).map_while(Result::ok).last();
-            offset = last.map_or(end, |(header, _)| header.next_offset());
+            *offset = last.map_or(end, |(header, _)| header.next_offset());
         }
         true
     }
 
-    /// Also returns the partition's leader.
-    fn other_replicas(&self, topic_id: TopicId, index: i32) -> (Vec<BrokerId>, Option<BrokerId>) {
-        let image = self.context.image();
-        let partition = (image.topic_by_id(topic_id)).and_then(|it| it.partition(index));
-        let replicas = partition.iter().flat_map(|partition| &partition.replicas);
-        let others = replicas.filter(|id| **id != self.context.local_broker());
-        (
-            others.copied().collect(),
-            partition.and_then(|it| it.leader),
-        )
+    /// Also returns those from which the log could be copied anew: the leader, or for the leader its in-sync followers.
+    fn other_replicas(&self, topic_id: TopicId, index: i32) -> (Vec<BrokerId>, Vec<BrokerId>) {
+        let (image, local) = (self.context.image(), self.context.local_broker());
+        let Some(partition) = image
+            .topic_by_id(topic_id)
+            .and_then(|it| it.partition(index))
+        else {
+            return Default::default();
+        };
+        let others = partition.replicas.iter().filter(|id| **id != local);
+        let sources = match partition.leader {
+            Some(leader) if leader == local => partition.isr.to_vec(),
+            leader => Vec::from_iter(leader),
+        };
+        (others.copied().collect(), sources)
     }
 
     /// What the replica on `broker` has of the `offsets` of `log`.
@@ -256,15 +313,15 @@ impl Repairer {
         &self,
         broker: BrokerId,
         topic_id: TopicId,
-        log: &Log,
+        log: &Arc<Log>,
         offsets: &Range<i64>,
-    ) -> Answer {
+    ) -> Result<Answer, StorageError> {
         let removed_below = log.removals().below;
         let own = (log.is_compacted() || removed_below > 0).then(|| Compacted {
             clean_below: log.clean_below(),
             removed_below,
         });
-        let (mut batches, mut alike) = (Vec::new(), None);
+        let (mut batches, mut alike, mut told) = (Vec::new(), None, None);
         let mut offset = offsets.start.max(log.log_start_offset());
         while offset < offsets.end && (own.is_some() || batches.len() < PART_BYTES) {
             let fetched = match self.fetch(broker, topic_id, log, offset).await {
@@ -272,7 +329,7 @@ impl Repairer {
                 Some(Err(LeaderError::Other(CORRUPT_MESSAGE) | LeaderError::OffsetOutOfRange)) => {
                     break;
                 }
-                None | Some(Err(_)) => return Answer::Other(Copies::Silent(broker)),
+                None | Some(Err(_)) => return Ok(Answer::Other(Copies::Silent(broker))),
             };
             let now = likeness(own, fetched.removals, offsets.end);
             alike = Some(if alike.is_none_or(|it| it == now) {
@@ -280,6 +337,7 @@ impl Repairer {
             } else {
                 Likeness::Unknown
             });
+            told = fetched.removals;
             let before = offset;
             for (header, batch) in Batches::new(&fetched.records).map_while(Result::ok) {
                 if header.base_offset < offsets.end {
@@ -291,9 +349,17 @@ impl Repairer {
                 break;
             }
         }
+        if let (Some(Likeness::CompactedAlike), Some(told)) = (alike, told) {
+            let (offsets, whole_from) = (offsets.clone(), told.whole_from.unwrap_or(0));
+            let prepare =
+                move |log: &Log| log.prepare_for_compacted_copy(&offsets, told.below, whole_from);
+            if !on_disk(log, prepare).await? {
+                alike = Some(Likeness::Unknown);
+            }
+        }
         let is_sound =
             || Batches::new(&batches).all(|it| it.is_ok_and(|it| verify_crc(it.1).is_ok()));
-        match alike {
+        Ok(match alike {
             Some(Likeness::CompactedAlike) if offset < offsets.end => {
                 Answer::Batches(batches, Likeness::CompactedPart, Copies::None)
             }
@@ -304,7 +370,7 @@ impl Repairer {
             }
             Some(alike) => Answer::Batches(batches, alike, Copies::None),
             None => Answer::Other(self.probe(broker, topic_id, log, offset..offsets.end).await),
-        }
+        })
     }
 
     /// Whether the replica on `broker`, which cannot read the first of the `offsets`, can read later ones.

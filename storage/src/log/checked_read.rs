@@ -48,14 +48,14 @@ pub enum Copies {
     )]
     Silent(BrokerId),
     #[error(
-        "broker {0} has a sound copy, but has compacted it differently. This replica copies the log again once that broker leads and can read all of it"
+        "broker {0} has a sound copy, but has compacted it differently. This replica copies the log again once it or that broker leads, and that broker is in sync and can read all of its log"
     )]
     Differing(BrokerId),
-    /// As `Differing`, on the leader.
+    /// As `Differing`, on a replica that can read all of its log, and that leads or could take over from this one.
     #[error(
-        "the leader has a sound copy, but has compacted it differently. This replica copies the log again after the next write, if its disk has room for both"
+        "broker {0} has a sound copy, but has compacted it differently. This replica copies the log again as its follower, if its disk has room for both"
     )]
-    DifferingOnLeader,
+    WholeLog(BrokerId),
 }
 
 /// The damage that is known in a log.

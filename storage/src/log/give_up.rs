@@ -145,7 +145,7 @@ impl Log {
     }
 
     /// The producers whose transaction, by the readable batches, is open at `offset` and is not committed later.
-    fn uncommitted_across(&self, offset: i64) -> Result<BTreeSet<i64>, StorageError> {
+    pub(super) fn uncommitted_across(&self, offset: i64) -> Result<BTreeSet<i64>, StorageError> {
         let replay = Replay {
             dir: &self.dir(),
             may_have_snapshots: true,

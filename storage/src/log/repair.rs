@@ -81,6 +81,31 @@ impl Log {
         Ok(is_repaired)
     }
 
+    /// Durably notes what this log is about to lack with a copy of the `offsets` from a compacted log, which has removed
+    /// tombstones and markers below `removed_below` and is [whole from](Self::whole_from) `whole_from`. Returns false,
+    /// with nothing changed, if that copy may lack the marker for records that this log still has.
+    ///
+    /// # Errors
+    /// When the log is closed, or cannot be read or written.
+    pub fn prepare_for_compacted_copy(
+        &self,
+        offsets: &Range<i64>,
+        removed_below: i64,
+        whole_from: i64,
+    ) -> Result<bool, StorageError> {
+        if removed_below > offsets.start {
+            if !self.uncommitted_across(offsets.start)?.is_empty() {
+                return Ok(false);
+            }
+            let (own, below) = (self.removals(), removed_below.min(offsets.end));
+            if own.below < below {
+                self.set_removals(below, own.source)?;
+            }
+        }
+        self.raise_whole_from(whole_from)?;
+        Ok(true)
+    }
+
     /// Truncates the log before the first known [damage](Self::damage), for a log that gets its records from elsewhere
     /// again. The rest of that segment is kept in a `.damaged` file. Returns false if there is no damage.
     ///

@@ -40,6 +40,8 @@ tags! {
     INTACT_TAG = 0x4859 in ["BrokerHeartbeatRequest"];
     /// A broker's log directories that are short of space.
     SHORTAGES_TAG = 0x485A in ["BrokerHeartbeatRequest"];
+    /// The partitions whose leadership a broker wants to hand over, since their logs are damaged.
+    HANDOVERS_TAG = 0x485B in ["BrokerHeartbeatRequest"];
     /// The offset of the metadata from which on the broker has lost no leadership.
     DEPOSED_TAG = 0x4857 in ["BrokerHeartbeatResponse"];
     /// What the settings want for a topic that is created with fewer replicas, as text.

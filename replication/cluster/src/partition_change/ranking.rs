@@ -38,6 +38,8 @@ pub(crate) enum Election {
     Preferred,
     /// A replica that [relieves a full leader](relieves_full_leader) takes over.
     AwayFromFullDisk { now_ms: i64 },
+    /// The replica that the leader has [named](crate::handovers) takes over, if it can serve producers.
+    Handover(BrokerId),
     /// As [`Election::Online`], and failing that a live replica, although records may be lost.
     Unclean,
 }
@@ -152,6 +154,13 @@ impl PartitionChangeBuilder<'_> {
             Election::Preferred => self.rules.preferred_leader(&self.next.replicas) == Some(id),
             Election::AwayFromFullDisk { now_ms } => {
                 relieves_full_leader(self.context, self.partition, id, now_ms)
+            }
+            Election::Handover(successor) => {
+                let fitness = self.context.fitness(id, self.partition.directory_of(id));
+                id == successor
+                    && fitness.is_heard
+                    && fitness.applies_metadata
+                    && fitness.room != Room::Full
             }
         }
     }

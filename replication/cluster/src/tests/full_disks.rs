@@ -95,3 +95,22 @@ fn a_preferred_leader_returns_only_with_as_much_room_as_the_current_one() {
         assert_eq!(!records.is_empty(), returns, "{rooms:?}");
     }
 }
+
+#[test]
+fn a_leader_hands_over_only_to_an_in_sync_replica_that_is_not_full() {
+    use crate::handovers::Handovers;
+    let leader_after = |image: &ClusterImage, asker, successor| {
+        let topic_id = image.topic("t").expect("a topic").id;
+        let sent = Handovers([((topic_id, 0), BrokerId(successor))].into()).encode();
+        let liveness = reported(image, &[Ample, Full, Low]);
+        let context = ElectionContext::new(image, &RULES, &liveness);
+        let handovers = Handovers::decode(&sent).expect("as encoded");
+        let records = handovers.elections(context, BrokerId(asker));
+        (!records.is_empty()).then(|| partition(&apply(image, &records)).leader)?
+    };
+    let image = three_replicas();
+    assert_eq!(leader_after(&image, 1, 3), Some(BrokerId(3)));
+    for (asker, successor) in [(1, 1), (1, 2), (1, 4), (2, 3)] {
+        assert_eq!(leader_after(&image, asker, successor), None);
+    }
+}

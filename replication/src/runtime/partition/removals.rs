@@ -183,7 +183,8 @@ impl Partition {
 
     /// What this follower has to do about batches that it has, but that are wrong or damaged.
     fn mending_step(&self, sent: FetchPosition, leader: LeaderRemovals) -> Option<RemovalStep> {
-        if (self.log.damage().iter()).any(|it| it.copies == Copies::DifferingOnLeader) {
+        let is_on_leader = |copies| self.view.load().leader.map(Copies::WholeLog) == Some(copies);
+        if self.log.damage().iter().any(|it| is_on_leader(it.copies)) {
             return Some(RemovalStep::ReplaceDamaged);
         }
         let checked = self.checked_restored_offset.load(Ordering::Relaxed);

@@ -10,9 +10,10 @@ use tokio::runtime::Handle;
 
 use super::ReplicaManager;
 use super::peers::Peers;
+use crate::cluster::handovers::Handovers;
 use crate::runtime::fetcher::{FetcherSummary, ReplicaFetcherManager, StorageErrorHandler};
 use crate::runtime::partition::{Partition, RoleView};
-use crate::runtime::repairs::Repairer;
+use crate::runtime::repairs::{Refetch, Repairer};
 use crate::runtime::settings::ReplicaSettings;
 
 impl ReplicaManager {
@@ -49,7 +50,16 @@ impl ReplicaManager {
             task::boxed(async move { context.proposals().run(peers.controller).await }),
             runtime,
         );
-        let repairer = Repairer::run(Arc::clone(&self.context), peers.endpoints);
+        let replicas = Arc::downgrade(self);
+        let refetch: Refetch = Arc::new(move |(topic_id, index)| {
+            if let Some(replicas) = replicas.upgrade() {
+                let _changes = replicas.changes.lock();
+                if let Ok(partition) = replicas.partition_by_id(topic_id, index) {
+                    replicas.follow_leader_of(&partition);
+                }
+            }
+        });
+        let repairer = Repairer::run(Arc::clone(&self.context), peers.endpoints, refetch);
         tasks.spawn_on(task::boxed(repairer), runtime);
         tasks.spawn_on(task::boxed(watch_lag(Arc::downgrade(self))), runtime);
         tasks.spawn_on(task::boxed(self.watch_log_failures()), runtime);
@@ -57,6 +67,16 @@ impl ReplicaManager {
         for partition in self.partitions() {
             self.follow_leader_of(&partition);
         }
+    }
+
+    /// The partitions that this broker leads, but has to follow to mend their logs. Does not touch the disk.
+    pub fn handovers(&self) -> Handovers {
+        let mut handovers = self.context.repairs.sources();
+        handovers.0.retain(|&(topic_id, index), _| {
+            let partition = self.partition_by_id(topic_id, index);
+            partition.is_ok_and(|it| it.view().leader == Some(self.context.local_broker()))
+        });
+        handovers
     }
 
     /// Hands `partition` to a fetcher, if it is a follower and has a leader.

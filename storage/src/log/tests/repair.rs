@@ -254,6 +254,21 @@ fn a_copy_must_be_sound_and_whole_and_of_the_same_history() {
 }
 
 #[test]
+fn a_log_inherits_the_removals_of_a_compacted_copy_unless_that_may_lack_a_marker() {
+    let (_fixture, log) = with_damage();
+    let inherited = |log: &Log| (log.removals().below, log.whole_from());
+    assert!(log.prepare_for_compacted_copy(&(2..4), 2, 5).unwrap());
+    assert_eq!(inherited(&log), (0, 5));
+    assert!(log.prepare_for_compacted_copy(&(2..4), 6, 6).unwrap());
+    assert_eq!(inherited(&log), (4, 6));
+
+    let open = write(&log, (7, 0), 0, 0, TxnCheck::None).unwrap();
+    let behind = open + 1..open + 2;
+    assert!(!log.prepare_for_compacted_copy(&behind, 9, 9).unwrap());
+    assert_eq!(inherited(&log), (4, 6));
+}
+
+#[test]
 fn batches_that_are_given_up_leave_no_damage_and_no_hole() {
     let (fixture, log) = with_damage();
     assert!(log.give_up(&(2..4), NOW_MS).unwrap());

@@ -280,6 +280,9 @@ impl BrokerLifecycle {
                         let (log_ends, intact) = self.log_ends().unzip();
                         let shortages = (self.replicas.get())
                             .map(|replicas| replicas.shortages_for_controller().encode());
+                        let handovers = (self.replicas.get())
+                            .map(|replicas| replicas.handovers().encode())
+                            .filter(|field| !field.is_empty());
                         let request = BrokerHeartbeatRequest {
                             broker_id: id,
                             broker_epoch,
@@ -292,6 +295,7 @@ impl BrokerLifecycle {
                             log_ends,
                             intact,
                             shortages: shortages.map(|field| Opaque(field.into())),
+                            handovers: handovers.map(|field| Opaque(field.into())),
                         };
                         Box::pin(async move { answered(channel.call(&request).await) })
                     }

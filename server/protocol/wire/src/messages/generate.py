@@ -38,7 +38,7 @@ COMPLETE = {"OffsetCommitResponse", "OffsetFetchResponse"}
 OWN_FIELDS = {
     "WritableTxnMarkerTopic": ["Stamp", "Outcomes"],
     "WritableTxnMarkerPartitionResult": ["Ended"],
-    "BrokerHeartbeatRequest": ["LogEnds", "Intact", "Shortages"],
+    "BrokerHeartbeatRequest": ["LogEnds", "Intact", "Shortages", "Handovers"],
     "BrokerHeartbeatResponse": ["Deposed"],
     "ReadStateSummaryData.PartitionData": ["LogEpochs"],
 }

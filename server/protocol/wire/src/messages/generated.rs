@@ -342,6 +342,7 @@ pub mod broker_heartbeat_request {
             18520 => log_ends: Option<Opaque>;
             18521 => intact: Option<Opaque>;
             18522 => shortages: Option<Opaque>;
+            18523 => handovers: Option<Opaque>;
         ]
     }
 }

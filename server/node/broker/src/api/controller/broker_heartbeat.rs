@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use highwater_controller::replication_defaults;
 use highwater_network::RequestContext;
+use highwater_replication::cluster::ElectionContext;
 use highwater_replication::cluster::cordon::cordon_record;
 use highwater_replication::cluster::full_disks::Shortages;
+use highwater_replication::cluster::handovers::Handovers;
 use highwater_replication::cluster::heartbeat::{
     BrokerControlState, BrokerHeartbeat, broker_heartbeat,
 };
@@ -38,6 +40,7 @@ pub(super) async fn handle(
     };
     let log_ends = request.log_ends.as_ref().map_or(&[][..], |field| &field.0);
     let intact = request.intact.as_ref().map_or(&[][..], |field| &field.0);
+    let handovers = request.handovers.as_ref().map_or(&[][..], |field| &field.0);
     let shortages = (request.shortages.as_ref()).map(|field| Shortages::decode(&field.0));
     let cordoned = if ctx.api_version >= CORDONS {
         request.cordoned_log_dirs.clone()
@@ -47,6 +50,7 @@ pub(super) async fn handle(
 
     let controller_epoch = active_epoch(&part.controller)?;
     let reports = decode_reports(log_ends, intact).map_err(|_| ResponseError::InvalidRequest)?;
+    let handovers = Handovers::decode(handovers).map_err(|_| ResponseError::InvalidRequest)?;
     let shortages = shortages
         .transpose()
         .map_err(|_| ResponseError::InvalidRequest)?;
@@ -68,7 +72,14 @@ pub(super) async fn handle(
     let submitted = commit(&part.controller, move |image| {
         sessions.log_ends().add(image, id, epoch, reports);
         let (mut records, reply) = sessions.with(controller_epoch, image, |liveness, _| {
-            broker_heartbeat(image, &defaults, liveness, &heartbeat)
+            broker_heartbeat(image, &defaults, liveness, &heartbeat).map(|(mut records, reply)| {
+                // Other records may change the same partitions.
+                if records.is_empty() {
+                    let context = ElectionContext::new(image, &defaults, liveness);
+                    records = handovers.elections(context, id);
+                }
+                (records, reply)
+            })
         })?;
         records.extend(cordoned.and_then(|dirs| cordon_record(image, id, &dirs)));
         Ok((records, reply))

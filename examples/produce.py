@@ -1,7 +1,5 @@
 """Writes one record with confluent-kafka and acks=all, and prints the broker's answer."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

@@ -36,7 +36,7 @@ class Command:
     words: tuple[str, ...]
 
     @classmethod
-    def parse(cls, line: str) -> "Command":
+    def parse(cls, line: str) -> Command:
         part, _, command = line.partition(": ")
         return cls(part, tuple(shlex.split(command)))
 
@@ -52,7 +52,7 @@ class CargoTest:
     is_repetition: bool
 
     @classmethod
-    def of(cls, command: Command) -> "CargoTest | None":
+    def of(cls, command: Command) -> CargoTest | None:
         pairs = list(pairwise(command.words))
         if ("cargo", "test") not in pairs:
             return None

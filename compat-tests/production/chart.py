@@ -278,7 +278,9 @@ def secured_from_outside(release: Release, folder: Path) -> None:
         """Each broker has three listeners."""
         wanted = [count + 3 for count in readings()]
         release.store("trust", "configmap", {"ca.crt": "".join(secret["ca.crt"] for secret in secrets)})
-        release.until("the brokers have read the bundle", lambda: all(map(operator.ge, readings(), wanted)))
+        release.until(
+            "the brokers have read the bundle", lambda: all(map(operator.ge, readings(), wanted, strict=False))
+        )
 
     trust(first)
     release.store("tls", "secret", first)

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 from chart_helm import CHART, RELEASED, parent_of
 from chart_idle import IdleRelease
@@ -64,7 +65,7 @@ def the_default_uses_the_workers_beside_a_control_plane(release: IdleRelease, wo
     assert len(set(release.machines())) == workers, release.machines()
 
 
-def pods_stay_after_a_second_machine_joins(release: IdleRelease, **first: Json) -> None:
+def pods_stay_after_a_second_machine_joins(release: IdleRelease, **first: Any) -> None:
     release.apply(**(release.pool | first))
     release.until_settled()
     release.make_the_volumes_local()

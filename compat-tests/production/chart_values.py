@@ -4,6 +4,7 @@ import json
 import re
 import tomllib
 from pathlib import Path
+from typing import Any
 
 from chart_helm import CHART, RELEASED, ROOT, helm, parent_of
 from commands import run, step
@@ -238,7 +239,7 @@ def the_other_objects_are_accepted(api: ControlPlane, folder: Path) -> None:
 def sasl_gives_the_http_ports_logins(folder: Path) -> None:
     secured: Json = {"sasl": {"secret": "sasl"}, "schemaRegistry": {"enabled": True}, "podMonitor": {"enabled": True}}
 
-    def logins(**values: object) -> tuple[set[str], list[str], Json]:
+    def logins(**values: Any) -> tuple[set[str], list[str], Json]:
         """The names of the Secrets, those that the broker's passwords come from, and how Prometheus logs in."""
         objects = render(folder, **secured | values)
         secrets = {it["metadata"]["name"] for it in objects.values() if it["kind"] == "Secret"}

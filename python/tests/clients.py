@@ -1,7 +1,5 @@
 """confluent-kafka's clients for a cluster, and ways to wait for them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

@@ -138,6 +138,6 @@ def test_each_test_has_its_own_cluster_under_xdist(pytester):
             pathlib.Path(f"{number}.used").write_text(f"{worker_id} {highwater_broker.data_dir}")
     """)
     run(pytester, "-n", "2").assert_outcomes(passed=6)
-    workers, folders = zip(*(file.read_text().split(" ", 1) for file in pytester.path.glob("*.used")))
+    workers, folders = zip(*(file.read_text().split(" ", 1) for file in pytester.path.glob("*.used")), strict=True)
     assert (len(set(workers)), len(set(folders))) == (2, 6)
     assert not any(Path(folder).exists() for folder in folders)

@@ -1,7 +1,5 @@
 """A Produce request for several partitions. Java's client sends those, but librdkafka sends one for each partition."""
 
-from __future__ import annotations
-
 import socket
 import struct
 

@@ -34,7 +34,7 @@ class Record(NamedTuple):
     key: str
 
     @staticmethod
-    def of(message: Any) -> "Record":
+    def of(message: Any) -> Record:
         return Record(message.topic(), message.partition(), message.offset(), message.key().decode())
 
 

@@ -1,7 +1,5 @@
 """Finds the `highwater` binary."""
 
-from __future__ import annotations
-
 import functools
 import os
 from importlib import metadata

@@ -1,11 +1,9 @@
 """One method for each operation of server/tools/test-cluster/openapi.json, with its name and its parameters."""
 
-from __future__ import annotations
-
 import dataclasses
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
-from typing import Any, Literal, TypeVar, overload
+from typing import Any, Literal, overload
 
 from ._types import (
     AssignedPartition,
@@ -34,19 +32,18 @@ from ._types import (
     from_payload,
 )
 
-_Result = TypeVar(
-    "_Result",
-    AssignedPartition,
-    Broker,
-    Group,
-    GroupOffset,
-    Member,
-    PartitionReplicas,
-    PartitionState,
-    ReplicaStatus,
-    Request,
-    RequestFault,
-    RequestPartition,
+type _Result = (
+    AssignedPartition
+    | Broker
+    | Group
+    | GroupOffset
+    | Member
+    | PartitionReplicas
+    | PartitionState
+    | ReplicaStatus
+    | Request
+    | RequestFault
+    | RequestPartition
 )
 
 # The fields that are lists of further results.
@@ -59,7 +56,7 @@ _NESTED: dict[tuple[type, str], Any] = {
 }
 
 
-def _parse(kind: type[_Result], objects: list[dict[str, Any]]) -> list[_Result]:
+def _parse[T: _Result](kind: type[T], objects: list[dict[str, Any]]) -> list[T]:
     """Ignores unknown fields and defaults newer ones, since the binary from HIGHWATER_BIN may be of another release."""
     names = {field.name for field in dataclasses.fields(kind)}
 

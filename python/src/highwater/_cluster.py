@@ -1,7 +1,5 @@
 """A cluster, and the HTTP requests to its control API."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os
@@ -12,7 +10,7 @@ import weakref
 from collections.abc import Iterable, Mapping
 from contextlib import closing
 from pathlib import Path
-from typing import Any, TypeVar, Union
+from typing import Any, Self
 from urllib.parse import urlsplit
 
 from ._binary import find_binary
@@ -24,8 +22,7 @@ from ._types import Settings, as_text
 # The cluster itself gives up on a call after 25 s.
 _CALL_TIMEOUT_S = 90.0
 
-_Self = TypeVar("_Self", bound="Cluster")
-_Path = Union[str, os.PathLike[str]]
+_Path = str | os.PathLike[str]
 
 
 def _warn(text: str) -> None:
@@ -163,7 +160,7 @@ class Cluster(Calls):
             raise HighwaterError("the schema registry is off: pass schema_registry=True to the marker or to Cluster")
         return ",".join(self.schema_registry_urls)
 
-    def __enter__(self: _Self) -> _Self:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *exception: object) -> None:

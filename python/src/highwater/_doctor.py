@@ -1,7 +1,5 @@
 """Runs `highwater doctor` for the report of a failed test."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

@@ -1,7 +1,5 @@
 """The exceptions and the warning of the package."""
 
-from __future__ import annotations
-
 
 class HighwaterError(Exception):
     """The base of the package's exceptions. Raised itself when a cluster is closed, has crashed or does not answer."""

@@ -1,7 +1,5 @@
 """The process of `highwater test-cluster`, from its start to the removal of its folder."""
 
-from __future__ import annotations
-
 import json
 import os
 import selectors

@@ -1,25 +1,23 @@
 """The arguments and results of the control API, named as in its OpenAPI file."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import json
 import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Literal, NamedTuple, Union
+from typing import Any, Literal, NamedTuple
 
-Peer = Union[Literal["clients", "brokers", "controller"], int]
+Peer = Literal["clients", "brokers", "controller"] | int
 """The other end of a link: all clients, all other brokers, the controller, or the broker with this id."""
 
 When = Literal["before", "after"]
 """Before a request takes effect, or after that and before its response."""
 
-Settings = Mapping[str, Union[str, int, float, bool]]
+Settings = Mapping[str, str | int | float | bool]
 """Kafka's configuration keys with their values."""
 
-Content = Union[str, bytes, Mapping[str, Any], list[Any], int, float, None]
+Content = str | bytes | Mapping[str, Any] | list[Any] | int | float | None
 """A key or a value: text, bytes, or what the topic's schema encodes, usually a dict."""
 
 

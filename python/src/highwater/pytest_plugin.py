@@ -1,7 +1,5 @@
 """The pytest plugin: a fresh broker or cluster for each test, with its log and findings if the test fails."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Generator, Iterator
 from typing import Any
@@ -82,7 +80,7 @@ def pytest_runtest_teardown(item: pytest.Item) -> Iterator[None]:
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any]:
     report: pytest.TestReport = (yield).get_result()
     if report.failed:
         for cluster, name in _clusters_of(item).items():

@@ -5,7 +5,7 @@
 #
 # It needs no BuildKit. Both images start without a shell and run as user 1000.
 
-ARG BUILD_IMAGE=rust:1.95-bookworm
+ARG BUILD_IMAGE=rust:1.100-bookworm
 ARG BASE_IMAGE=debian:bookworm-slim
 
 FROM ${BUILD_IMAGE} AS build

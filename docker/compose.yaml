@@ -42,7 +42,7 @@ services:
       dockerfile: docker/Dockerfile
       target: ${HIGHWATER_TARGET:-debian}
       args:
-        BUILD_IMAGE: ${HIGHWATER_BUILD_IMAGE:-rust:1.95-bookworm}
+        BUILD_IMAGE: ${HIGHWATER_BUILD_IMAGE:-rust:1.100-bookworm}
         BASE_IMAGE: ${HIGHWATER_BASE_IMAGE:-debian:bookworm-slim}
         BINARY: ${HIGHWATER_BINARY:-}
         PROFILE: ${HIGHWATER_PROFILE:-release}

@@ -19,10 +19,15 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 env:
-  # `rust-version` of Cargo.toml, with which releases are built too.
-  OLDEST_RUST: 1.94.0
-  # Each release of Clippy has other lints.
-  LINTING_RUST: 1.95.0
+  # `rust-version` of Cargo.toml.
+  RUST: "1.100"
+  # The version of .ci/cross-rustc, whose standard library THIRD-PARTY-LICENSES.txt describes.
+  RELEASE_RUST: "1.96.0"
+  PYTHON: "3.15"
+  GO: "1.27"
+  JAVA: "25"
+  MAVEN: "3.10.3"
+  NODE: "26"
 
 jobs:
   # The lints, the tests and the compatibility suites. They expect root on Debian, and mount small disks.
@@ -30,16 +35,29 @@ jobs:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
     container:
-      image: buildpack-deps:bookworm
+      image: python:3.15-bookworm
       options: --privileged --init
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: git config --system --add safe.directory '*'
       - uses: dtolnay/rust-toolchain@v1
         with:
-          toolchain: ${{ env.LINTING_RUST }}
+          toolchain: ${{ env.RUST }}
           components: clippy, rustfmt
+      - uses: actions/setup-java@v6
+        with:
+          distribution: temurin
+          java-version: ${{ env.JAVA }}
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: ${{ env.MAVEN }}
+      - uses: actions/setup-go@v7
+        with:
+          go-version: ${{ env.GO }}
+      - uses: actions/setup-node@v7
+        with:
+          node-version: ${{ env.NODE }}
       - uses: mamba-org/setup-micromamba@v3
       - run: compat-tests/install-packages
       - run: .ci/run gate library cluster security tools drill
@@ -51,10 +69,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: dtolnay/rust-toolchain@v1
         with:
-          toolchain: ${{ env.OLDEST_RUST }}
+          toolchain: ${{ env.RUST }}
       - uses: mamba-org/setup-micromamba@v3
       - run: .ci/check-dependencies advisories
 
@@ -67,10 +85,10 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: dtolnay/rust-toolchain@v1
         with:
-          toolchain: ${{ env.OLDEST_RUST }}
+          toolchain: ${{ env.RUST }}
       - uses: Swatinem/rust-cache@v2
       - run: cargo test --locked
       - run: .ci/test-other-crates --locked
@@ -81,10 +99,10 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: dtolnay/rust-toolchain@v1
         with:
-          toolchain: ${{ env.OLDEST_RUST }}
+          toolchain: ${{ env.RUST }}
       - uses: Swatinem/rust-cache@v2
       - run: cargo test --locked
       - run: .ci/test-other-crates --locked
@@ -96,13 +114,23 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - name: Check the tag, and take its notes from the changelog
         run: |
           mkdir target
           tag=$GITHUB_REF_NAME
           [ "$GITHUB_REF_TYPE" = tag ] || tag=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
           .ci/release-notes "$tag" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA" >target/notes.md
+      - uses: actions/setup-python@v7
+        with:
+          python-version: ${{ env.PYTHON }}
+      - uses: actions/setup-java@v6
+        with:
+          distribution: temurin
+          java-version: ${{ env.JAVA }}
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: ${{ env.MAVEN }}
       - uses: mamba-org/setup-micromamba@v3
       - uses: docker/setup-qemu-action@v4
       - run: docker/release
@@ -125,11 +153,14 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: actions/download-artifact@v8
         with:
           name: linux
           path: target
+      - uses: actions/setup-python@v7
+        with:
+          python-version: ${{ env.PYTHON }}
       - run: compat-tests/production/run failover target/release-files
 
   build-and-start-macos:
@@ -138,10 +169,13 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: dtolnay/rust-toolchain@v1
         with:
-          toolchain: ${{ env.OLDEST_RUST }}
+          toolchain: ${{ env.RELEASE_RUST }}
+      - uses: actions/setup-python@v7
+        with:
+          python-version: ${{ env.PYTHON }}
       - name: Install the programs that the scripts expect
         run: |
           brew install bash coreutils gnu-tar

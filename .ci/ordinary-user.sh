@@ -28,6 +28,15 @@ if ! runuser -u $user -- test -x "$toolchain/bin/cargo"; then
   fi
 fi
 
+# Debian's own Python, Java and Maven are too old, so the user gets root's, wherever they are installed.
+user_path=$toolchain/bin
+for program in "$(python3 -c 'import sys; print(sys.executable)' 2>/dev/null)" "$(command -v java)" "$(command -v mvn)"; do
+  [ -n "$program" ] || continue
+  program=$(realpath "$program")
+  if runuser -u $user -- test -x "$program"; then user_path+=:${program%/*}; fi
+done
+user_path+=:/usr/local/bin:/usr/bin:/bin
+
 # Runs a command as the user, who first gets what root has added to the unoptimised build and to the crates.
 as_user() {
   chown $user: "$CARGO_TARGET_DIR"
@@ -35,5 +44,5 @@ as_user() {
     -ignore_readdir_race -exec chown --no-dereference $user: {} +
   setpriv --reuid $user --regid "$(id -g $user)" --clear-groups --no-new-privs \
     env -u XDG_CACHE_HOME -u XDG_RUNTIME_DIR -u TMPDIR -u HIGHWATER_COMPAT_CACHE -u HIGHWATER_SKIP_NOTHING \
-    HOME="$user_home" USER=$user LOGNAME=$user PATH="$toolchain/bin:/usr/local/bin:/usr/bin:/bin" "$@"
+    HOME="$user_home" USER=$user LOGNAME=$user PATH="$user_path" "$@"
 }

@@ -17,8 +17,8 @@ fn warn_of_missing_programs() {
     };
     if !missing.is_empty() {
         println!(
-            "cargo::warning=the tests of this package need programs from these packages of Debian: {}. \
-             `compat-tests/install-packages` installs them, as root. \
+            "cargo::warning=the tests of this package need these toolchains and packages of Debian: {}. \
+             `compat-tests/install-packages` installs the packages, as root. \
              Plain `cargo test` needs none of them.",
             missing.trim()
         );

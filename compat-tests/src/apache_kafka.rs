@@ -21,13 +21,20 @@ pub const VERSION: &str = "4.4.0";
 /// Cluster id of every broker of the tests.
 pub(crate) const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 /// Start-up is most of what a short-lived JVM does: take the quick compiler and the simple collector.
-const QUICK_START: [&str; 5] = [
+const QUICK_START: [&str; 6] = [
     "-XX:TieredStopAtLevel=1",
     "-XX:+UseSerialGC",
     "-Xshare:auto",
     // That classes are loaded as ever, since the clock or a class path is another, is not told to whoever reads the output.
     "-Xlog:cds*=off",
+    "-Xlog:aot*=off",
     "-Xss512k",
+];
+
+/// The codecs and RocksDB load native libraries or use `sun.misc.Unsafe`, of which the JVM would warn in a tool's output.
+const NATIVE_ACCESS: [&str; 2] = [
+    "--enable-native-access=ALL-UNNAMED",
+    "--sun-misc-unsafe-memory-access=allow",
 ];
 
 /// Name of the file with classes that are loaded already.
@@ -109,6 +116,7 @@ pub fn java(heap_mib: u32, extra_class_path: &[&Path]) -> Result<Command> {
 pub(crate) fn quick_java(heap_mib: u32) -> Command {
     let mut command = Command::new("java");
     command.arg(format!("-Xmx{heap_mib}m")).args(QUICK_START);
+    command.args(NATIVE_ACCESS);
     command
 }
 

@@ -123,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Consumer group {{ $labels.consumergroup }} is {{ $value }} offsets behind in topic {{ $labels.topic }}."
-          runbook: docs/metrics.md#consumer-lag
+          runbook: docs/monitoring.md#consumer-lag
 
       - alert: ConsumerGroupLagUnknown
         expr: highwater_consumergroup_unknown_lags + highwater_consumergroups_left_out > 0
@@ -131,7 +131,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot report the lag of some consumer groups, so the ConsumerGroupLag alert may not fire for them."
-          runbook: docs/metrics.md#consumer-lag
+          runbook: docs/monitoring.md#consumer-lag
 
       - alert: DeadLettersWaiting
         expr: highwater_share_dead_letters_waiting > 0

@@ -11,8 +11,8 @@
 //! With `default-features = false`, neither the command line nor the binary's allocator is compiled.
 //! The schema registry then needs the feature `schema-registry`.
 //!
-//! Later releases keep what these examples and `docs/embedding.md` show. Every other item, here and in the other crates
-//! of the repository, may change.
+//! Later releases keep what these examples and `docs/test-cluster.md#rust` show. Every other item, here and in the
+//! other crates of the repository, may change.
 
 #![warn(missing_docs)]
 

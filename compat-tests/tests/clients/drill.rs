@@ -81,8 +81,7 @@ fn the_example_with_confluent_kafka_fails_as_the_manual_says() {
     let output = drill.output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(1), "{text}");
-    let pages = ["README.md", "docs/drill.md"]
-        .map(|page| std::fs::read_to_string(workspace_root().join(page)).unwrap());
+    let page = std::fs::read_to_string(workspace_root().join("docs/drill.md")).unwrap();
     for label in [
         "final-error: lost",
         "  Fault:",
@@ -92,7 +91,7 @@ fn the_example_with_confluent_kafka_fails_as_the_manual_says() {
     ] {
         let line = text.lines().find(|line| line.starts_with(label));
         assert!(
-            line.is_some_and(|line| pages.iter().all(|page| page.contains(line))),
+            line.is_some_and(|line| page.contains(line)),
             "{label} in {text}"
         );
     }

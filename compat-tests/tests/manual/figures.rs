@@ -107,17 +107,12 @@ fn the_readme_has_only_performance_figures_that_were_measured() {
 
 #[test]
 fn the_readme_has_the_measured_startup_times() {
-    const UNTIL_IT_SERVES: usize = 2;
     let broker = Section::of(BENCHMARKS, "Startup and size");
     let ours = broker.value("`ready-empty`", 1, HIGHWATER);
     let kafka = broker.value("`ready-empty`", 1, KAFKA) / 1000.0;
-    let test_brokers = Section::of(TEST_BROKERS, "Start times");
-    let three = test_brokers.value("Highwater", 1, UNTIL_IT_SERVES);
-    let fake = test_brokers.value("kfake", 0, UNTIL_IT_SERVES);
     let claims = [
         format!("starts in {ours:.0} ms"),
-        format!("Three brokers start in {three:.0} ms"),
-        format!("| {ours:.0} ms | {kafka:.1} s | not measured | {fake:.1} ms"),
+        format!("Apache Kafka takes {kafka:.1} s"),
     ];
     assert_has(&read("README.md"), &claims);
 }
@@ -139,6 +134,9 @@ fn the_readme_has_the_measured_resident_memory() {
     const RESIDENT: usize = 1;
     let table = Section::of(TEST_BROKERS, "Idle memory");
     let [ours, kafka] = ["Highwater", "Apache Kafka"].map(|name| table.value(name, 0, RESIDENT));
-    let claims = [format!("| {ours:.0} MiB | {kafka:.0} MiB |")];
+    let claims = [
+        format!("idles in {ours:.0} MiB"),
+        format!(" s and {kafka:.0} MiB"),
+    ];
     assert_has(&read("README.md"), &claims);
 }

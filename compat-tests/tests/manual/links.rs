@@ -84,6 +84,17 @@ fn the_index_lists_every_page() {
     assert!(missing.is_empty(), "{missing:?}");
 }
 
+/// The page links the name of each test to its file.
+#[test]
+fn every_test_that_the_guarantees_name_exists() {
+    let link = Regex::new(r"\[`(\w+)`\]\(\.\./([^)]+\.rs)\)").unwrap();
+    let page = crate::read("docs/guarantees.md");
+    let mut tests = Vec::from_iter(link.captures_iter(&page).map(|it| it.extract().1));
+    assert!(!tests.is_empty());
+    tests.retain(|[name, file]| !crate::read(file).contains(&format!("#[test]\nfn {name}(")));
+    assert!(tests.is_empty(), "{tests:?}");
+}
+
 #[test]
 fn every_alert_is_in_the_manual_and_names_its_section() {
     let page = crate::read("docs/monitoring.md");

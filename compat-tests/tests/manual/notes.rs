@@ -9,7 +9,6 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("README.md", "cargo test", "`.ci/run` runs it, as an ordinary user"),
     ("README.md", "python3 -m venv ", "it downloads packages; the transcript runs with the confluent-kafka of the `clients` suite"),
     ("docs/benchmarks.md", "cargo run --release -p compat-tests ", "a build and a measurement of minutes"),
-    ("docs/benchmarks.md", "cargo test -p compat-tests --test cluster what_fits ", "a measurement of minutes; the `cluster` suite has the same loads"),
     ("docs/docker.md", "docker build ", "a build of minutes; `images` of the `docker` suite builds the image"),
     ("docs/docker.md", "docker run -p ", "it needs a Docker daemon; `images` of the `docker` suite runs the image"),
     ("docs/docker.md", "docker compose up ", "the same; `demonstrations` of the `docker` suite starts this cluster"),
@@ -94,8 +93,6 @@ const NO_BROWSER: &str = "--no-open";
 #[rustfmt::skip]
 pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("README.md", "cargo run\n", As("highwater")),
-    ("README.md", "cargo run -- --console ", After(IN_CLONE)),
-    ("README.md", "cargo run -- --console ", With("--schema-registry")),
 
     ("docs/compatibility.md", "highwater broker-api-versions ", After("highwater")),
 
@@ -115,8 +112,6 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/groups.md", "highwater console-consumer ", After("
         highwater
         echo hello | kcat -b 127.0.0.1:9092 -t orders -P")),
-
-    ("docs/metrics.md", "curl ", After("highwater --override http.listeners=127.0.0.1:9644")),
 
     ("docs/operations.md", "highwater configs --bootstrap-server 127.0.0.1:9092 --alter --topic orders --add-config ", After("
         highwater cluster --brokers 3 --override offsets.topic.replication.factor=1
@@ -163,9 +158,6 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/start.md", "highwater --console ", After(IN_CLONE)),
     ("docs/start.md", "highwater --console ", With("--schema-registry")),
     ("docs/start.md", "highwater schemas check ", FailsWith("incompatible")),
-    ("docs/start.md", "echo third ", FailsWith("in-sync replicas")),
-    ("docs/start.md", "highwater playground", With(NO_BROWSER)),
-    ("docs/start.md", "highwater start server.properties", After(SERVER_PROPERTIES)),
 
     ("docs/files.md", "echo '{\"id", After("highwater")),
     ("docs/files.md", "echo '{", With(DEFAULT_BROKER)),

@@ -49,8 +49,8 @@ pub(super) fn check(
                 "zookeeper.connect and offsets.topic.replication.factor={factor} are meant for a cluster of several \
                  brokers, but ZooKeeper is not used, so each would be a cluster of its own. For one cluster, set \
                  controller.quorum.voters (KAFKA_CONTROLLER_QUORUM_VOTERS), process.roles, controller.listener.names \
-                 and a controller listener: see docs/docker.md#replace-zookeeper. For a single broker, set the \
-                 factor to 1"
+                 and a controller listener: see docs/from-apache-kafka.md#replace-zookeeper. For a single broker, \
+                 set the factor to 1"
             );
         }
         tracing::warn!(

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-/// The flags of `rpk redpanda start`, with what to do instead. `docs/docker.md` has the same table.
+/// The flags of `rpk redpanda start`, with what to do instead. `docker/README.md` has the same table.
 const FLAGS: [(&[&str], &str); 8] = [
     (
         &["--kafka-addr"],
@@ -59,7 +59,7 @@ pub(super) fn advice(command: &[OsString]) -> Option<String> {
         format!(
             "this command is for Redpanda's image. To start a broker, remove the command and set Kafka's variables, \
              such as KAFKA_ADVERTISED_LISTENERS. In place of rpk, use the tools that `highwater --help` lists. See \
-             docs/docker.md#replace-redpandas-image{rows}"
+             docs/from-apache-kafka.md#replace-redpandas-image{rows}"
         )
     })
 }

@@ -120,9 +120,9 @@ fn redpandas_command_is_named_however_it_is_written() {
 
 #[test]
 fn each_flag_of_the_manuals_table_gets_its_advice() {
-    let manual = include_str!("../../../docs/docker.md");
+    let manual = include_str!("../../../docker/README.md");
     let (_, section) = manual
-        .split_once("## Replace Redpanda's image")
+        .split_once("## Redpanda's flags")
         .expect("the section");
     let rows = Vec::from_iter(section.lines().filter(|line| line.starts_with("| `--")));
     assert!(!rows.is_empty());

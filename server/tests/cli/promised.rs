@@ -1,5 +1,5 @@
-//! The names that later releases keep: those of `docs/embedding.md`, of the examples on the crate pages, and of the
-//! loggers in the manual. Users' programs have them too, so add to this file, but change no name in it.
+//! The names that later releases keep: those of `docs/test-cluster.md#rust`, of the examples on the crate pages, and
+//! of the loggers in the manual. Users' programs have them too, so add to this file, but change no name in it.
 
 use std::error::Error;
 use std::io::Write as _;

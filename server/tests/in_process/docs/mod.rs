@@ -31,10 +31,10 @@ fn the_table_of_apis_is_what_api_versions_advertises() {
         });
         table += &format!("| {key} | {} | {broker} | {controller} |\n", api_name(key));
     }
-    let page = fs::read_to_string(root().join("docs/compatibility.md")).unwrap();
+    let page = fs::read_to_string(root().join("server/protocol/README.md")).unwrap();
     assert!(
         format!("{page}\n").contains(&format!("{table}\n")),
-        "docs/compatibility.md needs this table:\n\n{table}"
+        "server/protocol/README.md needs this table:\n\n{table}"
     );
 }
 

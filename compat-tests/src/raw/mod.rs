@@ -9,7 +9,6 @@ pub mod code;
 mod connection;
 mod group_script;
 pub mod messages;
-mod newer;
 mod patch;
 mod requests;
 mod share_consumer;
@@ -24,12 +23,11 @@ pub use connection::{
     Connection, Frame, encode_frame, frame_of, read_frame, request_header_version,
 };
 pub use group_script::GroupScript;
-pub use newer::{newer_request, older_reply};
 pub use patch::replaced;
 pub use requests::{
     create_topic_request, fetch_partition, fetch_request, group_id, list_offsets_request,
     produce_request, s, topic_name,
 };
-pub use share_consumer::{Acknowledgement, ShareMember, SharePartition, ShareSession};
+pub use share_consumer::{Acknowledgement, ShareMember, SharePartition, ShareSession, share_lags};
 pub use streams_member::{StreamsMember, counting_topology};
 pub use txn_producer::TxnProducer;

@@ -1,9 +1,10 @@
 //! The requests of a share consumer (KIP-932). The fields are public, so that a test can make them wrong.
 
 use anyhow::Result;
+use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::{
-    GroupId, ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest,
-    ShareFetchResponse, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
+    DescribeShareGroupOffsetsRequest, GroupId, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
+    ShareFetchRequest, ShareFetchResponse, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
     share_acknowledge_request, share_fetch_request,
 };
 use kafka_protocol::protocol::StrBytes;
@@ -15,6 +16,18 @@ use super::requests::{group_id, s, topic_name};
 
 /// A topic's id and a partition's number.
 pub type SharePartition = (Uuid, i32);
+
+/// The lag of each partition of a share group, which is -1 while it is not known.
+pub fn share_lags(coordinator: &mut Connection, group: &str) -> Result<Vec<i64>> {
+    let group = DescribeShareGroupOffsetsRequestGroup::default()
+        .with_group_id(group_id(group))
+        .with_topics(None);
+    let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
+    let reply = coordinator.call(1, &request)?;
+    let topics = reply.groups.iter().flat_map(|group| &group.topics);
+    let partitions = topics.flat_map(|topic| &topic.partitions);
+    Ok(partitions.map(|partition| partition.lag).collect())
+}
 
 /// What a member tells its group coordinator.
 #[derive(Debug, Clone)]
@@ -188,6 +201,8 @@ impl ShareSession {
             .with_max_bytes(self.max_bytes)
             .with_max_records(self.max_records)
             .with_batch_size(self.batch_size)
+            .with_share_acquire_mode(self.mode)
+            .with_is_renew_ack(self.is_renew && self.version >= 2)
             .with_topics(nested(
                 partitions,
                 acknowledgements,
@@ -226,6 +241,7 @@ impl ShareSession {
             .with_group_id(Some(self.group.clone()))
             .with_member_id(Some(self.member.clone()))
             .with_share_session_epoch(self.epoch)
+            .with_is_renew_ack(self.is_renew && self.version >= 2)
             .with_topics(nested(&[], acknowledgements, batch, partition, topic))
     }
 
@@ -242,16 +258,12 @@ impl ShareSession {
 
     /// Sends a ShareFetch, and does not wait.
     pub fn send_fetch(&self, leader: &mut Connection, request: &ShareFetchRequest) -> Result<()> {
-        leader.send_newer(
-            self.version,
-            request,
-            &[self.mode as u8, self.is_renew.into()],
-        )
+        leader.send(self.version, request).map(drop)
     }
 
     /// Waits for the answer to [`send_fetch`](Self::send_fetch).
     pub fn receive_fetch(&mut self, leader: &mut Connection) -> Result<ShareFetchResponse> {
-        let (reply, _) = leader.receive_newer::<ShareFetchRequest>(self.version)?;
+        let reply = leader.receive::<ShareFetchRequest>(self.version)?;
         self.advance(reply.error_code);
         Ok(reply)
     }
@@ -263,9 +275,10 @@ impl ShareSession {
         acknowledgements: &[Acknowledgement],
     ) -> Result<(ShareAcknowledgeResponse, Option<i64>)> {
         let request = self.acknowledge_request(acknowledgements);
-        let (reply, added) = leader.call_newer(self.version, &request, &[self.is_renew.into()])?;
+        let reply = leader.call(self.version, &request)?;
         self.advance(reply.error_code);
-        Ok((reply, added.first().copied()))
+        let lock = (self.version >= 2).then_some(reply.acquisition_lock_timeout_ms.into());
+        Ok((reply, lock))
     }
 
     /// As Java's consumer does.

@@ -9,10 +9,8 @@ use compat_tests::clients::{Client, spring_kafka};
 use compat_tests::each_broker::for_each_healthy_broker;
 use compat_tests::process::eventually;
 use compat_tests::raw::{
-    Batch, Connection, Record, code, fetch_partition, fetch_request, group_id, produce_request,
+    Batch, Connection, Record, code, fetch_partition, fetch_request, produce_request, share_lags,
 };
-use kafka_protocol::messages::DescribeShareGroupOffsetsRequest;
-use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use tempfile::NamedTempFile;
 
 use crate::support::{LIMIT, create_topic, tool, unique, until_seen};
@@ -78,11 +76,7 @@ impl<'a> Queue<'a> {
 
     /// Of each partition.
     fn lags(&self) -> Vec<i64> {
-        let group = DescribeShareGroupOffsetsRequestGroup::default()
-            .with_group_id(group_id(&self.name))
-            .with_topics(None);
-        let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
-        self.connect().call_newer(1, &request, &[]).unwrap().1
+        share_lags(&mut self.connect(), &self.name).unwrap()
     }
 }
 

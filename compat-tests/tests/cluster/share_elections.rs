@@ -5,10 +5,8 @@ use compat_tests::faults::share::begin_at;
 use compat_tests::groups::coordinator;
 use compat_tests::process::eventually;
 use compat_tests::raw::{
-    Acknowledgement, Connection, SharePartition, ShareSession, code, group_id,
+    Acknowledgement, Connection, SharePartition, ShareSession, code, share_lags,
 };
-use kafka_protocol::messages::DescribeShareGroupOffsetsRequest;
-use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 
 use crate::support::{produce_all, reassign};
 
@@ -58,13 +56,9 @@ fn write(cluster: &Cluster, leader: i32, offsets: std::ops::Range<i64>) {
 }
 
 fn lag(cluster: &Cluster) -> i64 {
-    let group = DescribeShareGroupOffsetsRequestGroup::default()
-        .with_group_id(group_id(GROUP))
-        .with_topics(None);
-    let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
     eventually(Cluster::PATIENCE, "a lag", || {
         let mut connection = cluster.connect(COORDINATOR).unwrap();
-        let (_, lags) = connection.call_newer(1, &request, &[]).unwrap();
+        let lags = share_lags(&mut connection, GROUP).unwrap();
         lags.first().copied().filter(|lag| *lag >= 0)
     })
 }

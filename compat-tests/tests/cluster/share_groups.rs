@@ -14,10 +14,9 @@ use compat_tests::groups::coordinator;
 use compat_tests::process::eventually;
 use compat_tests::raw::{
     Acknowledgement, Batch, Connection, ShareMember, SharePartition, ShareSession, batch_ranges,
-    code, group_id, list_offsets_request, produce_request,
+    code, list_offsets_request, produce_request, share_lags,
 };
-use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use kafka_protocol::messages::{DescribeShareGroupOffsetsRequest, MetadataRequest};
+use kafka_protocol::messages::MetadataRequest;
 
 use crate::support::{elect_preferred, reassign};
 
@@ -260,11 +259,7 @@ impl Load {
     }
 
     fn lag(&self) -> Result<Vec<i64>> {
-        let group = DescribeShareGroupOffsetsRequestGroup::default()
-            .with_group_id(group_id(GROUP))
-            .with_topics(None);
-        let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
-        Ok(self.group_coordinator()?.call_newer(1, &request, &[])?.1)
+        share_lags(&mut self.group_coordinator()?, GROUP)
     }
 }
 

@@ -111,7 +111,6 @@ fn unregistrations(connection: &mut Connection) -> String {
 /// A second broker tells by BrokerHeartbeat 2 which of its directories are cordoned. It has one, so after each heartbeat
 /// a topic with two replicas shows what the controller knows.
 fn cordons(cluster: &Cluster) -> String {
-    const CORDONED_LOG_DIRS: i32 = 1;
     let mut second = HandMadeBroker::new(cluster, NODE + 1).unwrap();
     assert_eq!(second.register().unwrap(), code::NONE);
     let mut controller = Connection::open(cluster.controller_address(NODE).unwrap()).unwrap();
@@ -122,14 +121,8 @@ fn cordons(cluster: &Cluster) -> String {
         ("4 none again", Some(vec![])),
     ];
     lines(steps.map(|(name, directories): (_, Option<Vec<Uuid>>)| {
-        let mut heartbeat = second.heartbeat();
-        if let Some(directories) = directories {
-            let mut list = vec![directories.len() as u8 + 1];
-            list.extend(directories.into_iter().flat_map(Uuid::into_bytes));
-            let fields = &mut heartbeat.unknown_tagged_fields;
-            fields.insert(CORDONED_LOG_DIRS, list.into());
-        }
-        let (reply, _) = controller.call_newer(2, &heartbeat, &[]).unwrap();
+        let heartbeat = second.heartbeat().with_cordoned_log_dirs(directories);
+        let reply = controller.call(2, &heartbeat).unwrap();
         let create = create_topic_request("twice", 1, 2).with_validate_only(true);
         let created = controller.call(7, &create).unwrap().topics[0].error_code;
         let (error, is_fenced) = (reply.error_code, reply.is_fenced);

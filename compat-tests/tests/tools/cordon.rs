@@ -193,16 +193,13 @@ fn a_broker_whose_directories_are_all_cordoned_gets_no_replicas() {
 /// Version 1 of BrokerHeartbeat cannot name directories, so its sender could never lift the cordon.
 #[test]
 fn a_broker_that_goes_back_to_a_release_without_cordons_gets_replicas_again() {
-    const CORDONED_LOG_DIRS: i32 = 1;
     for_highwater_cluster(&options(), |cluster| {
         let mut broker = HandMadeBroker::new(cluster, 7).unwrap();
         assert_eq!(broker.register().unwrap(), code::NONE);
-        let one_directory = [&[2], &broker.directory.as_bytes()[..]].concat();
-        let cordoning =
-            (broker.heartbeat()).with_unknown_tagged_field(CORDONED_LOG_DIRS, one_directory.into());
+        let cordoning = (broker.heartbeat()).with_cordoned_log_dirs(Some(vec![broker.directory]));
         let controller = cluster.controller_address(cluster.quorum(1).unwrap().leader);
         let mut controller = Connection::open(controller.unwrap()).unwrap();
-        let (reply, _) = controller.call_newer(2, &cordoning, &[]).unwrap();
+        let reply = controller.call(2, &cordoning).unwrap();
         assert_eq!(reply.error_code, code::NONE);
         let create = || {
             let mut request = create_topic_request("t", -1, -1);

@@ -183,10 +183,9 @@ impl GroupScript {
                 .with_topics(topics.clone())
         });
         let request = DescribeShareGroupOffsetsRequest::default().with_groups(groups.collect());
-        let (reply, lags) = self
-            .connection
-            .call_newer(step.number("v", 1)?, &request, &[])?;
-        let (mut lags, only_lags) = (lags.into_iter(), step.flag("lags"));
+        let version = step.number("v", 1)?;
+        let reply = self.connection.call(version, &request)?;
+        let only_lags = step.flag("lags");
         let groups = reply.groups.iter().map(|group| {
             let mut lines = Vec::new();
             for topic in &group.topics {
@@ -197,7 +196,7 @@ impl GroupScript {
                     if !only_lags {
                         line += &format!(" start={}", found.start_offset);
                     }
-                    line.extend(lags.next().map(|lag| format!(" lag={lag}")));
+                    line.extend((version >= 1).then(|| format!(" lag={}", found.lag)));
                     lines.push(format!("{line} leader-epoch={}", found.leader_epoch));
                 }
             }

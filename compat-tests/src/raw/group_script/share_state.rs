@@ -133,6 +133,7 @@ impl GroupScript {
             .with_state_epoch(step.number("state-epoch", 1)?)
             .with_leader_epoch(step.number("leader-epoch", 0)?)
             .with_start_offset(step.number("start", 0)?)
+            .with_delivery_complete_count(step.number("complete", 0)?)
             .with_state_batches(ranges.context("no range")?);
         let (group, topics) = self.asked(
             step,
@@ -146,10 +147,7 @@ impl GroupScript {
         let request = WriteShareGroupStateRequest::default()
             .with_group_id(group)
             .with_topics(topics);
-        let complete = step.number("complete", 0_i32)?.to_be_bytes();
-        let (reply, _) = self
-            .connection
-            .call_newer(step.number("v", 1)?, &request, &complete)?;
+        let reply = self.connection.call(step.number("v", 1)?, &request)?;
         answer!(self, reply, |_| "")
     }
 
@@ -188,16 +186,15 @@ impl GroupScript {
         let request = ReadShareGroupStateSummaryRequest::default()
             .with_group_id(group)
             .with_topics(topics);
-        let (reply, counts) = self
-            .connection
-            .call_newer(step.number("v", 1)?, &request, &[])?;
-        let mut counts = counts.iter().map(|count| format!(" complete={count}"));
+        let version = step.number("v", 1)?;
+        let reply = self.connection.call(version, &request)?;
+        let complete = |count| (version >= 1).then(|| format!(" complete={count}"));
         answer!(self, reply, |found| format!(
             " state-epoch={} leader-epoch={} start={}{}",
             found.state_epoch,
             found.leader_epoch,
             found.start_offset,
-            counts.next().unwrap_or_default()
+            complete(found.delivery_complete_count).unwrap_or_default()
         ))
     }
 

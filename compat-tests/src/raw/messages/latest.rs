@@ -1,5 +1,4 @@
-//! The last versions of older APIs where they add fields, and UnregisterController. ListOffsets 11 and
-//! BrokerHeartbeat 2 add none that is untagged, so [`call_newer`](crate::raw::Connection::call_newer) sends them.
+//! The last versions of older APIs where they add fields, and UnregisterController.
 
 use anyhow::Result;
 use kafka_protocol::messages::{ApiKey, ApiVersionsResponse};

@@ -4,8 +4,8 @@
 //! changed meanwhile. Only when its segment is one of hundreds that are being replaced at once does it wait for the new
 //! list.
 //!
-//! The batches are found by their headers, and then [checked](super::checked_read). Only [fresh](super::freshness) ones
-//! that are still in memory are served without that.
+//! The batches are found by their headers, and then [checked](super::checked_read). Only those that were just
+//! [appended](super::freshness) or checked, and are still in memory, are served without that.
 //!
 //! For example, a segment has the batches 0–4, 5–9 and 10–14. A read from offset 7 with the upper bound 10 returns the
 //! whole batch 5–9, and the consumer skips offsets 5 and 6.
@@ -207,7 +207,8 @@ impl Log {
             if fetch_offset >= self.log_end_offset().min(upper_bound_offset) {
                 return self.read_in(segments, wanted).map(Some);
             }
-            let is_fresh = self.freshness.covers(fetch_offset, clock::now_ms());
+            let now_ms = clock::now_ms();
+            let is_fresh = self.freshness.covers(fetch_offset, now_ms);
             let segment = &segments.as_slice()[segments.index_for(fetch_offset)];
             let is_found_at_once = segment.is_resident_from(fetch_offset, max_bytes)?;
             let read = match is_found_at_once.then(|| self.read_in(segments, wanted)) {
@@ -220,11 +221,23 @@ impl Log {
                 }
                 Some(Err(error)) => return Err(error),
             };
-            if place_of(segments, &read).is_some_and(|(it, range)| it.lacks_margin(&range)) {
+            let (place, is_brief) = (
+                place_of(segments, &read),
+                read.records.len() <= BRIEF_CHECK_BYTES,
+            );
+            let is_checked = || {
+                !is_brief
+                    && (place.as_ref())
+                        .is_some_and(|(it, range)| it.recently_checked.covers(range, now_ms))
+            };
+            if (place.as_ref()).is_some_and(|(it, range)| it.lacks_margin(range)) {
                 Ok(None)
-            } else if is_fresh && !self.damage.is_any() && starts_at(&read, fetch_offset) {
+            } else if (is_fresh || is_checked())
+                && !self.damage.is_any()
+                && starts_at(&read, fetch_offset)
+            {
                 Ok(Some(read))
-            } else if read.records.len() <= BRIEF_CHECK_BYTES {
+            } else if is_brief {
                 self.read_checked(segments, wanted).map(Some)
             } else {
                 Ok(None)

@@ -29,6 +29,7 @@ mod index_builder;
 pub(crate) mod list;
 mod max_timestamp;
 mod read_ahead;
+mod recently_checked;
 mod reopen;
 pub(crate) mod scan;
 mod shorten;
@@ -72,6 +73,7 @@ pub(crate) struct Segment {
     written_back_until: AtomicU32,
     /// Whether a job is loading what a consumer will ask for next.
     is_reading_ahead: AtomicBool,
+    pub(crate) recently_checked: recently_checked::RecentlyChecked,
     /// Whether space is being reserved. The file system holds the file's lock meanwhile, and may be waiting for the disk.
     is_reserving: AtomicBool,
     cache_id: OnceLock<Option<Box<str>>>,
@@ -103,6 +105,7 @@ impl Segment {
             reserved_until: AtomicU32::new(0),
             written_back_until: AtomicU32::new(0),
             is_reading_ahead: AtomicBool::new(false),
+            recently_checked: Default::default(),
             is_reserving: AtomicBool::new(false),
             cache_id: OnceLock::new(),
             offset_index: OffsetIndex::new(dir(), name(INDEX_SUFFIX), base_offset, index_bytes),

@@ -125,6 +125,7 @@ impl Segment {
 
     /// Brings the published bytes in `range` and [`EXTRA_BYTES`] more into the page cache; waits for the disk.
     pub(crate) fn load_for_fetch(&self, range: Range<usize>) {
+        self.recently_checked.clear();
         let end = (range.end + EXTRA_BYTES).min(self.size() as usize);
         let load = |file: Arc<_>| load_pages(&file, range.start as u64..end as u64);
         // Falls back to the map, because some file systems read into a cache of their own, and because a read error

@@ -269,6 +269,22 @@ fn a_log_inherits_the_removals_of_a_compacted_copy_unless_that_may_lack_a_marker
 }
 
 #[test]
+fn a_large_read_of_old_batches_needs_a_blocking_thread_only_for_its_first_check() {
+    let fixture = Fixture::new(LogConfig::default());
+    let log = fixture.open();
+    for first in [0, 10_000] {
+        append(&log, &batch(first, 10_000)).unwrap();
+    }
+    log.close().unwrap();
+    let log = fixture.open();
+    let at_once = |offset| log.read_if_resident(offset, 1, 20_000, true).unwrap();
+    assert!(at_once(0).is_none());
+    let checked = log.read_from_disk(0, 1, 20_000, true).unwrap();
+    assert_eq!(at_once(0).unwrap().records, checked.records);
+    assert!(at_once(10_000).is_none());
+}
+
+#[test]
 fn batches_that_are_given_up_leave_no_damage_and_no_hole() {
     let (fixture, log) = with_damage();
     assert!(log.give_up(&(2..4), NOW_MS).unwrap());

@@ -17,6 +17,15 @@ pub const MEASURE_INTERVAL_MS: i64 = 1000;
 /// The most directories that are read from one request.
 const MAX_DIRECTORIES: usize = 1000;
 
+/// What `all` has for `directory`. An unassigned one may be any, so the least counts.
+fn reported<T: Ord + Copy>(all: &BTreeMap<Uuid, T>, directory: Uuid) -> Option<T> {
+    if is_unassigned(directory) {
+        all.values().min().copied()
+    } else {
+        all.get(&directory).copied()
+    }
+}
+
 /// Those of a broker's log directories whose room is not ample, by their ids.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Shortages(BTreeMap<Uuid, Room>);
@@ -62,14 +71,9 @@ impl Shortages {
         self.room_in(directory) == Room::Full
     }
 
-    /// The room of `directory`. An unassigned one may be any.
+    /// The room of `directory`.
     pub(super) fn room_in(&self, directory: Uuid) -> Room {
-        let room = if is_unassigned(directory) {
-            self.0.values().min()
-        } else {
-            self.0.get(&directory)
-        };
-        room.copied().unwrap_or(Room::Ample)
+        reported(&self.0, directory).unwrap_or(Room::Ample)
     }
 }
 
@@ -106,14 +110,9 @@ impl Headroom {
         Ok(Self(left))
     }
 
-    /// That of `directory`; `u64::MAX` if it is unknown. An unassigned one may be any.
+    /// That of `directory`; `u64::MAX` if it is unknown.
     pub fn of(&self, directory: Uuid) -> u64 {
-        let bytes = if is_unassigned(directory) {
-            self.0.values().min()
-        } else {
-            self.0.get(&directory)
-        };
-        bytes.copied().unwrap_or(u64::MAX)
+        reported(&self.0, directory).unwrap_or(u64::MAX)
     }
 }
 

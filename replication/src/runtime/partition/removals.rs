@@ -167,10 +167,9 @@ impl Partition {
 
     /// Whether this replica can be elected cleanly, and has committed records only in its outdated log.
     fn needs_outdated_log(&self) -> bool {
-        let (image, local) = (self.context.image(), self.context.local_broker());
-        let topic = image.topic_by_id(self.topic_id());
-        let state = topic.and_then(|it| it.partition(self.topic_partition.partition));
-        let is_eligible = state.is_some_and(|it| it.eligible_leader_replicas.contains(&local));
+        let local = self.context.local_broker();
+        let is_eligible =
+            self.with_image(|it| it.eligible_leader_replicas.contains(&local)) == Some(true);
         (is_eligible || self.view.load().isr.contains(&local))
             && self.is_only_in_outdated_log(self.log.log_end_offset())
     }

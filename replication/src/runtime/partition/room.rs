@@ -105,7 +105,7 @@ impl Partition {
             .unwrap_or(u64::MAX)
     }
 
-    fn with_image<R>(&self, look: impl FnOnce(&PartitionImage) -> R) -> Option<R> {
+    pub(super) fn with_image<R>(&self, look: impl FnOnce(&PartitionImage) -> R) -> Option<R> {
         let image = self.context.image();
         let topic = image.topic_by_id(self.topic_id)?;
         topic

@@ -44,6 +44,5 @@ pub use observed::History;
 pub use registry::NetworkSettings;
 pub use security::{ListenerSasl, ListenerSecurity, OfferedMechanism};
 pub use server::{NetworkConfig, SocketServer};
-pub use session::Fetches;
 pub use session::{ANONYMOUS, Proof, Session};
 pub use stop_flag::StopFlag;

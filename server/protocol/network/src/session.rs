@@ -39,13 +39,6 @@ pub enum Proof {
     },
 }
 
-/// What one Fetch of a connection means for the next.
-#[derive(Debug, Default)]
-pub struct Fetches {
-    /// When the latest one was answered, if it was a follower's, by the clock of the replicas.
-    pub answered_ms: Mutex<Option<i64>>,
-}
-
 /// What all requests of a connection share.
 #[derive(Debug)]
 pub struct Session {
@@ -57,7 +50,7 @@ pub struct Session {
     parked_bytes: AtomicUsize,
     /// Whether its latest Fetch was a follower's.
     is_follower: AtomicBool,
-    fetches: Fetches,
+    follower_answered_ms: Mutex<Option<i64>>,
     /// Neither is set before the first write or fetch.
     is_served: AtomicBool,
     is_in_vain: AtomicBool,
@@ -82,7 +75,7 @@ impl Session {
             muted_until: Mutex::new(None),
             parked_bytes: AtomicUsize::new(0),
             is_follower: AtomicBool::new(false),
-            fetches: Fetches::default(),
+            follower_answered_ms: Mutex::default(),
             is_served: AtomicBool::new(false),
             is_in_vain: AtomicBool::new(false),
             silence_limit_ms: AtomicU64::new(0),
@@ -161,9 +154,10 @@ impl Session {
         self.is_follower.load(Relaxed)
     }
 
+    /// When the latest Fetch was answered, if it was a follower's, by the clock of the replicas.
     #[inline]
-    pub fn fetches(&self) -> &Fetches {
-        &self.fetches
+    pub fn follower_answered_ms(&self) -> &Mutex<Option<i64>> {
+        &self.follower_answered_ms
     }
 
     /// Says whether the latest write or fetch was of use to the client, which then has no reason to try another broker.

@@ -93,7 +93,7 @@ pub fn decode_and_handle(
 fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) -> Reply {
     let mut reader = reader(&request, ctx.api_version);
     if let Some((follower, _)) = reader.follower {
-        reader.answered_ms = *ctx.session.fetches().answered_ms.lock();
+        reader.answered_ms = *ctx.session.follower_answered_ms().lock();
         note_disks(part, ctx, follower, &request);
     }
     let mut fetch = Fetch {
@@ -365,7 +365,7 @@ impl Fetch {
         self.note_high_watermarks(&evaluation);
         if from_follower {
             let answered_ms = self.part.replicas.context().now_ms();
-            *self.ctx.session.fetches().answered_ms.lock() = Some(answered_ms);
+            *self.ctx.session.follower_answered_ms().lock() = Some(answered_ms);
         }
         if self.may_answer_early && evaluation.bytes() > 0 {
             let named = context.targets().iter().map(|target| target.key.partition);

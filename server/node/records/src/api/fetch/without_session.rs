@@ -27,7 +27,12 @@ impl Fetch {
     pub(super) fn note_served(&self, evaluation: &Evaluation) {
         let has_records = evaluation.entries.iter().filter_map(|entry| {
             let is_cut_off = entry.partition.as_ref()?.check_not_cut_off().is_err();
-            is_cut_off.then(|| entry.outcome.as_ref().is_ok_and(|it| it.records.is_some()))
+            is_cut_off.then(|| {
+                entry
+                    .outcome
+                    .as_ref()
+                    .is_ok_and(|it| it.records_bytes() > 0)
+            })
         });
         let has_session = !self.part.replicas.context().is_session_expired();
         (self.ctx.session).set_served(has_session || has_records.max() != Some(false));

@@ -34,8 +34,7 @@ impl VoterSet {
 
     /// Reads the value of `VOTERS_TAG`.
     pub fn decode(field: &[u8]) -> std::io::Result<Self> {
-        let (voters, is_dynamic): (Vec<_>, _) =
-            postcard::from_bytes(field).map_err(std::io::Error::other)?;
+        let (voters, is_dynamic): (Vec<_>, _) = crate::decode(field)?;
         let voter = |(id, host, port)| QuorumVoter { id, host, port };
         Ok(Self {
             voters: voters.into_iter().map(voter).collect(),

@@ -121,12 +121,12 @@ pub(super) fn snapshot_history(batch: &Bytes) -> Result<Option<History>, Metadat
     else {
         return Ok(None);
     };
-    let fields: TaggedFields = postcard::from_bytes(fields).map_err(bad_history)?;
+    let fields: TaggedFields = crate::decode(fields).map_err(bad_history)?;
     let field = fields
         .iter()
         .find(|(tag, _)| *tag == HISTORY_TAG.unsigned_abs());
     field
-        .map(|(_, content)| postcard::from_bytes(content).map_err(bad_history))
+        .map(|(_, content)| crate::decode(content).map_err(bad_history))
         .transpose()
 }
 

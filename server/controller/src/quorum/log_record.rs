@@ -158,15 +158,15 @@ pub(super) fn encode(record: &Record) -> Result<Vec<u8>, MetadataError> {
 
 /// The inverse of [`encode`].
 pub(super) fn decode(content: &[u8]) -> Result<Record, MetadataError> {
-    let decoded = postcard::take_from_bytes(content).and_then(|(mut record, rest)| {
+    let decoded = crate::decoding::take(content).and_then(|(mut record, rest)| {
         match &mut record {
             _ if rest.is_empty() => {}
             Record::Entry(Entry {
                 payload: EntryPayload::Membership(membership),
                 ..
-            }) => restore(membership, postcard::from_bytes(rest)?),
+            }) => restore(membership, crate::decode(rest)?),
             Record::Applied(applied) => {
-                restore_stored(&mut applied.membership, postcard::from_bytes(rest)?)
+                restore_stored(&mut applied.membership, crate::decode(rest)?)
             }
             _ => {}
         }

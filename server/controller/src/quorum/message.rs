@@ -116,12 +116,9 @@ pub(super) fn encode_answer(answer: &Answer, responder: &Responder) -> io::Resul
 /// The inverse of [`encode_answer`]. A refusal becomes an error of the kind `PermissionDenied`. No [`Responder`] is
 /// read after it, because a sender without rights is told none.
 pub(super) fn decode_answer(bytes: &[u8]) -> io::Result<(Answer, Responder)> {
-    match postcard::take_from_bytes(bytes).map_err(io::Error::other)? {
+    match crate::decoding::take(bytes)? {
         (Answer::Refused(reason), _) => Err(io::Error::new(ErrorKind::PermissionDenied, reason)),
-        (answer, rest) => Ok((
-            answer,
-            postcard::from_bytes(rest).map_err(io::Error::other)?,
-        )),
+        (answer, rest) => Ok((answer, crate::decode(rest)?)),
     }
 }
 

@@ -148,8 +148,7 @@ impl QuorumServer {
 
     /// Decodes the parts of a request, processes it, and encodes the answer together with this node's status.
     async fn respond(&self, body: &[u8]) -> std::io::Result<Vec<u8>> {
-        let (envelope, trailer, sender): (Envelope, _, _) =
-            postcard::from_bytes(body).map_err(std::io::Error::other)?;
+        let (envelope, trailer, sender): (Envelope, _, _) = crate::decode(body)?;
         let (asker, is_ping) = (envelope.sender, matches!(envelope.message, Message::Ping));
         let answer = self.answer(envelope, trailer, sender).await;
         let Node { roster, view, .. } = &*self.node;

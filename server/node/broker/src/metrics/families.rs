@@ -1,12 +1,10 @@
 //! Writing metric families.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::time::Duration;
 
-use prometheus_client::encoding::EncodeLabel as _;
 use prometheus_client::encoding::{
-    DescriptorEncoder, EncodeCounterValue, EncodeGaugeValue, EncodeLabelSet, EncodeLabelValue,
-    LabelSetEncoder, LabelValueEncoder, MetricEncoder, NoLabelSet,
+    DescriptorEncoder, EncodeCounterValue, EncodeGaugeValue, MetricEncoder, NoLabelSet,
 };
 use prometheus_client::metrics::MetricType;
 
@@ -60,9 +58,7 @@ impl<'a> Families<'a> {
         for (labels, value) in samples {
             match N {
                 0 => encoder.encode_gauge(&value)?,
-                _ => encoder
-                    .encode_family(&Escaped(&labels))?
-                    .encode_gauge(&value)?,
+                _ => encoder.encode_family(&labels)?.encode_gauge(&value)?,
             }
         }
         Ok(())
@@ -122,7 +118,7 @@ impl<'a> Families<'a> {
         labels: Labels<'_, N>,
     ) -> fmt::Result {
         self.begin(name, help, MetricType::Info)?
-            .encode_info(&Escaped(&labels))
+            .encode_info(&labels)
     }
 
     /// Counts that only grow, one for each set of labels; `_total` is added to their name.
@@ -152,7 +148,7 @@ impl<'a> Families<'a> {
         for (labels, value) in samples {
             match N {
                 0 => encoder.encode_counter::<NoLabelSet, V, u64>(value, None)?,
-                _ => (encoder.encode_family(&Escaped(labels))?)
+                _ => (encoder.encode_family(labels)?)
                     .encode_counter::<NoLabelSet, V, u64>(value, None)?,
             }
         }
@@ -193,7 +189,7 @@ impl<'a> Families<'a> {
         let mut encoder = self.begin(name, help, MetricType::Histogram)?;
         for (value, (sum, buckets)) in samples {
             encoder
-                .encode_family(&Escaped(&[(label, value)]))?
+                .encode_family(&[(label, *value)])?
                 .encode_histogram::<NoLabelSet>(*sum, total(buckets), buckets, None)?;
         }
         Ok(())
@@ -218,7 +214,7 @@ impl<'a> Families<'a> {
         let mut rows = Vec::new();
         for (value, (_, buckets)) in samples {
             for (index, (bound, _)) in buckets.iter().enumerate() {
-                let bound = if *bound == f64::MAX {
+                let bound = if *bound == f64::INFINITY {
                     "+Inf".to_owned()
                 } else {
                     bound.to_string()
@@ -235,39 +231,6 @@ impl<'a> Families<'a> {
 
 fn total(buckets: &[(f64, u64)]) -> u64 {
     buckets.iter().map(|(_, count)| count).sum()
-}
-
-/// Labels whose values are escaped, which prometheus-client does not do. One quotation mark in a group's id would
-/// otherwise make Prometheus drop the whole scrape.
-struct Escaped<'a>(&'a [(&'static str, &'a str)]);
-
-impl EncodeLabelSet for Escaped<'_> {
-    fn encode(&self, encoder: &mut LabelSetEncoder<'_>) -> fmt::Result {
-        for (key, value) in self.0 {
-            (*key, EscapedValue(value)).encode(encoder.encode_label())?;
-        }
-        Ok(())
-    }
-}
-
-struct EscapedValue<'a>(&'a str);
-
-impl EncodeLabelValue for EscapedValue<'_> {
-    fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> fmt::Result {
-        let mut written = 0;
-        for (at, byte) in self.0.bytes().enumerate() {
-            let escaped = match byte {
-                b'"' => "\\\"",
-                b'\\' => "\\\\",
-                b'\n' => "\\n",
-                _ => continue,
-            };
-            encoder.write_str(&self.0[written..at])?;
-            encoder.write_str(escaped)?;
-            written = at + 1;
-        }
-        encoder.write_str(&self.0[written..])
-    }
 }
 
 /// A count as the value of a gauge.

@@ -110,7 +110,7 @@ fn times<'a>(all: &'a [Requests<'_>]) -> Vec<(&'a str, Histogram)> {
             .enumerate()
             .map(|(index, count)| {
                 let bound = if index + 1 == TIME_BUCKETS {
-                    f64::MAX
+                    f64::INFINITY
                 } else {
                     bucket_end_ms(index)
                 };

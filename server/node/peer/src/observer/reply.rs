@@ -84,7 +84,7 @@ pub(super) fn fetch(
 pub(super) fn history(response: &FetchResponse) -> std::io::Result<Option<ControllerHistory>> {
     let field = response.unknown_tagged_fields.get(&HISTORY_TAG);
     field
-        .map(|field| postcard::from_bytes(field).map_err(std::io::Error::other))
+        .map(|field| highwater_controller::decode(field))
         .transpose()
 }
 

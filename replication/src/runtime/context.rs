@@ -43,8 +43,6 @@ pub struct ReplicaContext {
     proposals: AlterPartitionQueue,
     pub(super) deletions: DeletionQueue,
     flushes: Arc<FlushQueues>,
-    /// Apart from `flushes`, so that no producer waits behind a wide new topic.
-    pub(super) new_logs: Arc<FlushQueues>,
     pub(super) rounds: Arc<JournalRounds>,
     pub(super) follower_disks: FollowerDisks,
     pub(super) repairs: Arc<Repairs>,
@@ -73,7 +71,6 @@ impl ReplicaContext {
             proposals: AlterPartitionQueue::default(),
             deletions: DeletionQueue::default(),
             flushes: Arc::default(),
-            new_logs: Arc::default(),
             rounds: Arc::default(),
             follower_disks: FollowerDisks::default(),
             repairs: Arc::default(),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use highwater_host::task;
-use highwater_storage::{Log, StorageError};
+use highwater_storage::StorageError;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
@@ -26,17 +26,6 @@ pub(super) fn run_blocking(work: impl FnOnce() + Send + 'static) {
 pub(super) trait Flushable: Send + Sync {
     /// Flushes the partition once, on a flush thread. Returns whether it has to be queued again.
     fn take_flush_turn(self: Arc<Self>) -> bool;
-}
-
-/// A new log, whose first write then waits for no more syncs than a later one.
-impl Flushable for Log {
-    fn take_flush_turn(self: Arc<Self>) -> bool {
-        // The first write repeats what has failed, and reports that.
-        if let Err(error) = self.flush_if_empty() {
-            tracing::debug!(topic_partition = %self.topic_partition(), %error, "cannot sync the files of a new log");
-        }
-        false
-    }
 }
 
 /// The state of one partition's queued flushes.

@@ -69,7 +69,8 @@ impl Log {
     /// # Errors
     /// Those of [`Log::flush`].
     pub fn flush_if_empty(&self) -> Result<(), StorageError> {
-        self.sync_segments_if(|log| log.log_end_offset() == 0)
+        let flush = || self.sync_segments_if(|log| log.log_end_offset() == 0);
+        self.active_segment()?.use_briefly(flush)
     }
 
     fn sync_segments_if(&self, is_due: fn(&Self) -> bool) -> Result<(), StorageError> {
@@ -95,7 +96,10 @@ impl Log {
             let _call = self.begin_call();
             let (log_dir, began) = (&self.location().log_dir, clock::now());
             self.on_synced(&segment.path(), log_dir.disk().sync_batches(segment))?;
-            log_dir.journal.note_sync_time(log_dir, began.elapsed());
+            // Nobody waits for the sync of an empty log.
+            if end_offset > 0 {
+                log_dir.journal.note_sync_time(log_dir, began.elapsed());
+            }
         }
         // Syncing a file does not make its name durable.
         if active.base_offset() >= recovery_point && known != Some(active.base_offset()) {

@@ -6,7 +6,7 @@ use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use highwater_storage::{Log, LogConfig, StorageError, TopicId, TopicPartition};
+use highwater_storage::{LogConfig, StorageError, TopicId, TopicPartition};
 use tokio::time::Instant;
 
 use super::ReplicaManager;
@@ -217,7 +217,7 @@ impl ReplicaManager {
             None => log.set_config(settings.clone()),
         }
         if new.is_some() && settings.highwater_flush_acks_all {
-            (self.context.new_logs).push(log.log_dir(), Arc::<Log>::downgrade(&log));
+            self.new_logs.add(&log);
         }
         let context = Arc::clone(&self.context);
         let partition = Partition::new(topic_partition, topic.id, context, log, settings);

@@ -28,6 +28,7 @@ mod hosting;
 mod leaderless;
 mod loading;
 mod moves;
+mod new_logs;
 mod peers;
 mod replicating;
 
@@ -94,6 +95,7 @@ pub struct ReplicaManager {
     moved_away: Mutex<BTreeSet<(TopicId, i32)>>,
     /// Notified when a log was created for a partition that has other replicas.
     created: Notify,
+    new_logs: Arc<new_logs::NewLogs>,
     move_started: Notify,
     failed: FailedLogs,
     leaderless: Leaderless,
@@ -121,6 +123,7 @@ impl ReplicaManager {
             missing: Mutex::default(),
             moved_away: Mutex::default(),
             created: Notify::new(),
+            new_logs: Arc::default(),
             move_started: Notify::new(),
             failed: FailedLogs::default(),
             leaderless: Leaderless::default(),

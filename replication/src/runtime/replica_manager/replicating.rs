@@ -61,6 +61,8 @@ impl ReplicaManager {
         });
         let repairer = Repairer::run(Arc::clone(&self.context), peers.endpoints, refetch);
         tasks.spawn_on(task::boxed(repairer), runtime);
+        let new_logs = Arc::clone(&self.new_logs).run(Arc::downgrade(self));
+        tasks.spawn_on(task::boxed(new_logs), runtime);
         tasks.spawn_on(task::boxed(watch_lag(Arc::downgrade(self))), runtime);
         tasks.spawn_on(task::boxed(self.watch_log_failures()), runtime);
         // Replicas that became followers before there were fetchers.

@@ -5,6 +5,7 @@
 //! differently is copied anew, for which a leader first [hands over](crate::cluster::handovers).
 
 use std::collections::BTreeMap;
+use std::mem::discriminant;
 use std::ops::Range;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -238,6 +239,10 @@ impl Repairer {
             }
             copies = copies.max(theirs);
         }
+        // The controller may refuse the successor that was named, so all get their turn.
+        let has_had_turn =
+            |id: BrokerId| attempts.tries.are_enough() && Copies::WholeLog(id) <= damage.copies;
+        differing.sort_by_key(|id| (has_had_turn(*id), *id));
         for broker in differing {
             // A new copy takes this log's sound batches away from its source, which may need some.
             let offset = attempts.readable_below.entry(broker).or_default();
@@ -246,7 +251,7 @@ impl Repairer {
                 break;
             }
         }
-        if copies != damage.copies && copies != Copies::Unknown {
+        if discriminant(&copies) != discriminant(&damage.copies) && copies != Copies::Unknown {
             tracing::error!(
                 %topic_partition, first_offset = offsets.start, next_offset = offsets.end,
                 "cannot repair damaged batches: {copies}"

@@ -53,7 +53,7 @@ pub enum Copies {
     Differing(BrokerId),
     /// As `Differing`, on a replica that can read all of its log, and that leads or could take over from this one.
     #[error(
-        "broker {0} has a sound copy, but has compacted it differently. This replica copies the log again as its follower, if its disk has room for both"
+        "broker {0} has a sound copy, but has compacted it differently. This replica copies the log again as its follower, if its disk has room"
     )]
     WholeLog(BrokerId),
 }

@@ -17,6 +17,7 @@ use crate::state::removals::{
     LeaderRemovals, NewCopy, OutdatedStep, OwnLog, RemovalStep, WaitInput, outdated_step,
     removal_step,
 };
+use crate::state::room::can_do_without_follower;
 
 /// What a follower has to do to its log before it can use an answer of its leader.
 #[derive(Debug, Clone, Copy)]
@@ -128,8 +129,15 @@ impl Partition {
         // An outdated log with uncommitted records would be set aside, and this replica may be in the ISR.
         let may_copy_anew = step.is_none() && sent.fetch_offset <= answer.high_watermark;
         let mending = may_copy_anew.then(|| self.mending_step(sent, leader));
-        // Without room for both logs, the copy would stop halfway.
-        let has_room = |_: &RemovalStep| !is_short_of_space(log, log.size_in_bytes());
+        // Without room for both logs, the copy would stop halfway, unless the outdated one can go.
+        let needed_bytes = || {
+            if self.can_be_spared() {
+                0
+            } else {
+                log.size_in_bytes()
+            }
+        };
+        let has_room = |_: &RemovalStep| !is_short_of_space(log, needed_bytes());
         let step = step.or_else(|| mending?.filter(has_room));
         let told_whole_from = leader.whole_from.unwrap_or(0).max(leader.compacted_below());
         let whole_from =
@@ -163,6 +171,14 @@ impl Partition {
             leader,
             leader_start_offset: answer.log_start_offset,
         })
+    }
+
+    /// Whether enough other replicas are in sync for this one to leave the ISR.
+    fn can_be_spared(&self) -> bool {
+        let (view, local) = (self.view.load(), self.context.local_broker());
+        let others = view.isr.iter().filter(|id| **id != local).count();
+        let min_isr = self.log.config().min_insync_replicas.unsigned_abs();
+        can_do_without_follower(others, min_isr as usize)
     }
 
     /// Whether this replica can be elected cleanly, and has committed records only in its outdated log.

@@ -14,7 +14,7 @@ impl LeaderState {
     ///
     /// A follower that lacks records and cannot append them is proposed for removal now, and not
     /// after `replica.lag.time.max.ms`. While another proposal is pending, that is left to its next
-    /// fetch.
+    /// fetch. So is a member that has begun to copy its log anew, if the ISR can do without it.
     ///
     /// # Errors
     /// When the leader epoch has changed since the read, when the fetcher is not a replica, or when
@@ -56,6 +56,13 @@ impl LeaderState {
         *known = progress;
         if is_blocked {
             (known.last_caught_up_ms, known.last_blocked_ms) = (None, Some(moment.now_ms));
+            return Ok(self.shrink_isr(|_, broker| broker == replica, log, moment));
+        }
+        let isr = self.isr.committed();
+        if fetch.fetch_offset < log.high_watermark
+            && isr.contains(&replica)
+            && isr.len() > self.effective_min_isr()
+        {
             return Ok(self.shrink_isr(|_, broker| broker == replica, log, moment));
         }
         let proposal = if read.is_short_of_room && self.waits_for_room(&progress, moment) {

@@ -360,6 +360,17 @@ fn a_follower_that_cannot_append_leaves_at_once_and_stays_out() {
 }
 
 #[test]
+fn a_member_that_copies_its_log_anew_leaves_at_once_unless_it_is_needed() {
+    for (min_isr, leaving) in [(2, &[B3][..]), (3, &[])] {
+        let mut leading = Leading::new(ALL, min_isr, offsets(10, 10));
+        leading.fetch(B3, 10);
+        assert_eq!(leading.state.isr().leaving(), []);
+        leading.fetch(B3, 0);
+        assert_eq!(leading.state.isr().leaving(), leaving);
+    }
+}
+
+#[test]
 fn a_follower_on_a_full_disk_stays_out_for_a_while_but_not_beyond_the_leadership() {
     for (waited_ms, leader_epoch, joins) in [
         (LAG_MAX_MS - 1, 1, false),

@@ -16,7 +16,6 @@ pub const MAX_MARKS: usize = 8;
 struct Form {
     ignores_case: bool,
     undoes_escapes: bool,
-    /// Whether blanks next to JSON's punctuation are removed.
     /// Whether blanks next to JSON's punctuation are dropped.
     drops_blanks: bool,
 }

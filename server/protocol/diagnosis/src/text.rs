@@ -30,20 +30,42 @@ pub fn is_unprintable(character: char) -> bool {
     character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// `text` with the chosen characters written as `\u001b`, which is also valid inside a JSON string.
+/// `text` with the chosen characters written as `\u001b`, which is also valid inside a JSON string. Printable ASCII is
+/// never escaped.
 pub fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
-    if !text.contains(&is_escaped) {
-        return Cow::Borrowed(text);
-    }
-    let mut shown = String::with_capacity(text.len());
-    for character in text.chars() {
+    let (mut shown, mut copied) = (String::new(), 0);
+    let mut at = printable_ascii_len(text);
+    while let Some(character) = text[at..].chars().next() {
+        let end = at + character.len_utf8();
         if is_escaped(character) {
+            shown.push_str(&text[copied..at]);
             shown.push_str(&format!("\\u{:04x}", u32::from(character)));
-        } else {
-            shown.push(character);
+            copied = end;
         }
+        at = end + printable_ascii_len(&text[end..]);
     }
-    Cow::Owned(shown)
+    match copied {
+        0 => Cow::Borrowed(text),
+        _ => Cow::Owned(shown + &text[copied..]),
+    }
+}
+
+/// The number of leading bytes from the blank to `~`. Whole records pass through here, so it tests eight at a time.
+fn printable_ascii_len(text: &str) -> usize {
+    const ONES: u64 = u64::from_ne_bytes([1; 8]);
+    let mut rest = text.as_bytes();
+    while let Some((bytes, later)) = rest.split_first_chunk() {
+        // Adding 1 sets the high bit of DEL, and subtracting a blank that of the other control characters.
+        let word = u64::from_ne_bytes(*bytes);
+        if (word | word.wrapping_add(ONES) | word.wrapping_sub(ONES * 0x20)) & (ONES * 0x80) != 0 {
+            break;
+        }
+        rest = later;
+    }
+    while let [b' '..=b'~', later @ ..] = rest {
+        rest = later;
+    }
+    text.len() - rest.len()
 }
 
 /// `text` with escapes for whatever could begin a line or steer a terminal.
@@ -149,6 +171,23 @@ mod tests {
     #[test]
     fn a_quoted_name_stays_on_its_line() {
         assert_eq!(quoted("é\"\n\u{1b}"), r#""é\"\u000a\u001b""#);
+    }
+
+    #[test]
+    fn a_character_is_escaped_wherever_it_stands() {
+        for character in ('\0'..='\u{ff}').chain(['\u{2028}', '€', '😀']) {
+            for place in 0..20 {
+                let between =
+                    |it: &str| format!("{}{it}{}", " ".repeat(place), "~".repeat(19 - place));
+                let text = between(&character.to_string());
+                let expected = if is_unprintable(character) {
+                    between(&format!("\\u{:04x}", u32::from(character)))
+                } else {
+                    text.clone()
+                };
+                assert_eq!(printable(&text.repeat(2)), expected.repeat(2));
+            }
+        }
     }
 
     #[test]

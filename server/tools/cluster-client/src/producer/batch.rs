@@ -18,7 +18,7 @@ pub(super) struct Batch {
     pub(super) records: Vec<Pending>,
     /// When the first record was appended.
     pub(super) created: Instant,
-    /// The bytes of `buffer.memory` that the batch has reserved.
+    /// The bytes of `buffer.memory` that the batch holds.
     pub(super) memory: usize,
     pub(super) failures: u32,
     pub(super) first_sent: Option<Instant>,
@@ -32,7 +32,7 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// An empty batch that reserves `memory` bytes of the buffer.
+    /// An empty batch that holds `memory` bytes of the buffer.
     pub(super) fn new(builder: RecordBatchBuilder, memory: usize, now: Instant) -> Self {
         Batch {
             builder,

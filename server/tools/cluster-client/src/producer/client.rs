@@ -121,13 +121,12 @@ impl Producer {
         self.leaders.len() as u32
     }
 
-    /// Sets `batch.size` to at most `bytes`, such that the buffer holds two batches for each partition. This must come
-    /// before the first record.
+    /// Sets `batch.size` to at most `bytes`, such that a request holds one batch and the buffer two.
     pub fn resize_batches(&mut self, bytes: usize) {
-        debug_assert!(self.accumulator.is_empty());
-        let share = self.config.buffer_memory / (2 * self.leaders.len());
-        self.config.batch_size = bytes.min(share).min(self.config.max_request_size).max(1);
-        self.accumulator = Accumulator::new(&self.config);
+        let most = (self.config.buffer_memory / 2).min(self.config.max_request_size);
+        self.config.batch_size = bytes.min(most).max(1);
+        self.accumulator.set_batch_size(self.config.batch_size);
+        self.partitioner = Partitioner::new(self.config.partitioning, self.config.batch_size);
     }
 
     /// # Errors
@@ -195,6 +194,7 @@ impl Producer {
                 ),
             ));
         }
+        let sticky = self.partitioner.sticky_partition();
         let partition = match record.partition {
             Some(partition) => {
                 self.check_partition(partition)?;
@@ -212,7 +212,7 @@ impl Producer {
                 .await?;
         }
         let mut deadline = None;
-        while !self.accumulator.has_capacity(partition, &record) {
+        while !self.accumulator.has_capacity(&record) {
             let deadline = *deadline.get_or_insert_with(|| Instant::now() + self.config.max_block);
             if Instant::now() >= deadline {
                 let error = self.buffer_exhausted(&record);
@@ -226,7 +226,10 @@ impl Producer {
             self.step(Some(deadline)).await?;
         }
         let now = Instant::now();
-        if self.accumulator.append(partition, &record, now) {
+        // The batch that the partitioner has left would only hold memory while it lingers.
+        let left = sticky.filter(|_| sticky != self.partitioner.sticky_partition());
+        let has_left = left.is_some_and(|it| self.accumulator.close_partition(it as i32));
+        if self.accumulator.append(partition, &record, now) || has_left {
             self.pump(now)?;
             // Let the runtime poll the sockets.
             tokio::task::yield_now().await;
@@ -250,7 +253,7 @@ impl Producer {
     }
 
     pub(super) fn buffer_exhausted(&self, record: &Record) -> KafkaError {
-        let memory = self.accumulator.memory_of_batch(record);
+        let memory = record.size_of_own_batch();
         KafkaError::of_client(
             "BufferExhaustedException",
             format!(

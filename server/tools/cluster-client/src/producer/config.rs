@@ -43,7 +43,7 @@ pub struct ProducerConfig {
     pub(crate) max_in_flight: usize,
     /// The largest record and the largest request, in bytes.
     pub max_request_size: usize,
-    /// The memory limit for unacknowledged batches, in bytes. Each batch counts as at least `batch.size`.
+    /// The memory limit for unacknowledged batches, in bytes.
     pub(crate) buffer_memory: usize,
     /// How many times a failed batch is retried.
     pub retries: u32,

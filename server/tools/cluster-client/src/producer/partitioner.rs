@@ -61,6 +61,11 @@ impl Partitioner {
         }
     }
 
+    /// The partition that the last record without a key went to.
+    pub(super) fn sticky_partition(&self) -> Option<usize> {
+        self.sticky
+    }
+
     fn sticky(&mut self, bytes: usize, next: impl FnOnce() -> usize) -> usize {
         if self.sticky_bytes >= self.batch_size {
             self.sticky = None;
@@ -73,11 +78,15 @@ impl Partitioner {
 
 /// A random partition, with a leader if any has one.
 fn any_partition(leaders: &[Option<i32>], random: u32) -> usize {
-    let led = (0..leaders.len()).filter(|index| leaders[*index].is_some());
-    let led: Vec<usize> = led.collect();
+    let (random, count) = (random as usize, leaders.len().max(1));
+    let first_choice = random % count;
+    if leaders.get(first_choice).is_some_and(Option::is_some) {
+        return first_choice;
+    }
+    let led = Vec::from_iter((0..leaders.len()).filter(|index| leaders[*index].is_some()));
     match led.len() {
-        0 => random as usize % leaders.len().max(1),
-        count => led[random as usize % count],
+        0 => first_choice,
+        led_count => led[random / count % led_count],
     }
 }
 
@@ -129,8 +138,8 @@ mod tests {
         };
         let leaders = [None, Some(1), None, Some(2)];
         assert_eq!(
-            [0, 1, 2].map(|random| chosen(&leaders, None, random)),
-            [1, 3, 1]
+            [0, 1, 2, 3, 4, 5, 6, 7].map(|random| chosen(&leaders, None, random)),
+            [1, 1, 1, 3, 3, 1, 3, 3]
         );
         assert_eq!(
             chosen(&leaders, Some(b"foobar"), 0),

@@ -1,6 +1,6 @@
 //! Sends a producer's requests, and handles their responses, retries and timeouts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use highwater_wire::client::{Client, ClientError};
@@ -41,12 +41,10 @@ impl Producer {
             }
             return Ok(());
         }
-        let leaders: BTreeSet<i32> = self.leaders.iter().flatten().copied().collect();
-        for leader in leaders {
+        for leader in self.accumulator.leaders() {
             let is_refused = self.config.acks == 0 && self.refuses(leader);
-            let led = self.led_by(leader);
-            if !is_refused && self.accumulator.has_ready(led.iter().copied(), now) {
-                self.send_to(leader, &led, now)?;
+            if !is_refused && self.accumulator.has_ready(leader, now) {
+                self.send_to(leader, now)?;
             }
         }
         Ok(())
@@ -70,16 +68,9 @@ impl Producer {
         }
     }
 
-    /// The partitions that broker `leader` leads.
-    fn led_by(&self, leader: i32) -> Vec<i32> {
-        let leaders = self.leaders.iter().zip(0..);
-        let led = leaders.filter_map(|(found, index)| (*found == Some(leader)).then_some(index));
-        led.collect()
-    }
-
-    /// Sends the ready batches of the partitions `led` to their leader, or connects to the leader first. Batches stay
+    /// Sends the ready batches of a leader's partitions, or connects to the leader first. Batches stay
     /// queued until there is a connection, so that a failed connection attempt does not count against `retries`.
-    fn send_to(&mut self, leader: i32, led: &[i32], now: Instant) -> Result<(), KafkaError> {
+    fn send_to(&mut self, leader: i32, now: Instant) -> Result<(), KafkaError> {
         if self.connecting.contains(&leader) {
             return Ok(());
         }
@@ -104,12 +95,7 @@ impl Producer {
         for _ in in_flight..most {
             let batches = self
                 .accumulator
-                .drain(
-                    led.iter().copied(),
-                    self.id,
-                    self.config.max_request_size,
-                    now,
-                )
+                .drain(leader, self.id, self.config.max_request_size, now)
                 .map_err(|error| KafkaError::of_client("KafkaException", error.to_string()))?;
             if batches.is_empty() {
                 break;
@@ -207,6 +193,7 @@ impl Producer {
                 *known = leader;
             }
         }
+        self.accumulator.set_leaders(&self.leaders);
         if self.leaders.contains(&None) {
             self.leaders_refresh.request();
         }

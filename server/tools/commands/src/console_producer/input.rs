@@ -16,6 +16,9 @@ use tokio::sync::mpsc;
 const CHUNKS_AHEAD: usize = 8;
 const MAX_CHUNK_RECORDS: usize = 1024;
 
+/// From this size on, larger batches are worth the requests that find the topic's limit.
+const LARGE_FILE_BYTES: u64 = 1 << 20;
+
 pub(super) struct Input {
     /// For error messages.
     name: String,
@@ -32,10 +35,7 @@ impl Input {
     pub(super) fn open(path: Option<&Path>, reading: Reading) -> Result<Self> {
         let (name, file) = match path {
             Some(path) => (path.display().to_string(), File::open(path)),
-            None => {
-                let own = io::stdin().as_fd().try_clone_to_owned();
-                ("standard input".to_owned(), own.map(File::from))
-            }
+            None => ("standard input".to_owned(), standard_input()),
         };
         Ok(Input {
             file: file.map_err(unreadable(&name))?,
@@ -106,6 +106,16 @@ impl Input {
         started.map_err(|error| anyhow!("Cannot start a thread: {error}."))?;
         Ok(receiver)
     }
+}
+
+fn standard_input() -> io::Result<File> {
+    io::stdin().as_fd().try_clone_to_owned().map(File::from)
+}
+
+/// Whether the file at `path`, or else standard input, is a large regular file. [`Input::open`] reports the errors.
+pub(super) fn is_large_file(path: Option<&Path>) -> bool {
+    let metadata = path.map_or_else(|| standard_input()?.metadata(), Path::metadata);
+    metadata.is_ok_and(|it| it.is_file() && it.len() >= LARGE_FILE_BYTES)
 }
 
 fn unreadable(name: &str) -> impl Fn(io::Error) -> Error {

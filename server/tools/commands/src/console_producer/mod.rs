@@ -49,7 +49,9 @@ enum Mode {
     Kafka,
     /// `produce` exits if it cannot find the topic.
     Lines,
-    /// `produce --json` also stops at the first record that fails.
+    /// `produce` with a large file also fits its batches to the topic.
+    LargeFile,
+    /// `produce --json` does that with any input, and stops at the first record that fails.
     Json,
 }
 
@@ -275,7 +277,12 @@ impl Work {
     /// Looks up the topic at the first record, as Kafka does.
     async fn begin_for(&mut self, record: &Record) -> Result<()> {
         match self.begin().await {
-            Ok(producer) => self.producer = Some(producer),
+            Ok(mut producer) => {
+                if self.mode == Mode::LargeFile {
+                    self.enlarge_batches(&mut producer).await?;
+                }
+                self.producer = Some(producer);
+            }
             Err(error) => {
                 self.counts.failed += 1;
                 if self.arguments.more.sync || self.mode != Mode::Kafka {

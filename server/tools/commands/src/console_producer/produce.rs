@@ -13,10 +13,11 @@ use highwater_contents::json_lines::input::{Format, Reading};
 use highwater_contents::json_lines::{
     Contents, Decimals, Encoding, Entry, Part, Reader, Target, is_export,
 };
+use memchr::memmem::Finder;
 use serde::de::IgnoredAny;
 
 use super::encoding::{SchemaOptions, encode};
-use super::input::Input;
+use super::input::{Input, is_large_file};
 use super::progress::Progress;
 use super::{ConsoleProducerArguments, LineReader, Mode, Work, record_of};
 use crate::error::{Exit, in_full, warn};
@@ -134,6 +135,8 @@ pub(crate) async fn run(
     let reader = LineReader::new(&properties).map_err(Error::msg)?;
     let mode = if arguments.json {
         Mode::Json
+    } else if is_large_file(arguments.file.as_deref()) {
+        Mode::LargeFile
     } else {
         Mode::Lines
     };
@@ -201,7 +204,9 @@ pub(crate) async fn run(
             target,
             has_null_marker: properties.get("null.marker").is_some(),
             key: arguments.key.map(Bytes::from),
-            key_separator: arguments.key_separator.map(|it| it.replace("\\t", "\t")),
+            key_separator: arguments
+                .key_separator
+                .map(|it| Finder::new(&it.replace("\\t", "\t")).into_owned()),
             headers,
             has_hinted: false,
         };
@@ -243,7 +248,7 @@ struct LineParser {
     target: Target,
     has_null_marker: bool,
     key: Option<Bytes>,
-    key_separator: Option<String>,
+    key_separator: Option<Finder<'static>>,
     headers: Vec<(Bytes, Option<Bytes>)>,
     has_hinted: bool,
 }
@@ -294,10 +299,15 @@ impl LineParser {
             return Ok(());
         };
         // A key in JSON may itself contain the separator.
-        let mut json = serde_json::Deserializer::from_slice(line).into_iter::<IgnoredAny>();
-        let is_json = self.target.chosen(Part::Key).is_some() && matches!(json.next(), Some(Ok(_)));
-        let mut places = if is_json { json.byte_offset() } else { 0 }..line.len();
-        let Some(at) = places.find(|at| line[*at..].starts_with(separator.as_bytes())) else {
+        let mut start = 0;
+        if self.target.chosen(Part::Key).is_some() {
+            let mut json = serde_json::Deserializer::from_slice(line).into_iter::<IgnoredAny>();
+            if let Some(Ok(_)) = json.next() {
+                start = json.byte_offset();
+            }
+        }
+        let Some(at) = separator.find(&line[start..]).map(|at| start + at) else {
+            let separator = String::from_utf8_lossy(separator.needle());
             bail!(
                 "Line {} has no key separator {separator:?}.{EARLIER_LINES}",
                 entry.line
@@ -305,7 +315,7 @@ impl LineParser {
         };
         (entry.key, entry.value) = (
             Some(line.slice(..at)),
-            Some(line.slice(at + separator.len()..)),
+            Some(line.slice(at + separator.needle().len()..)),
         );
         Ok(())
     }

@@ -7,8 +7,10 @@ use highwater_cluster_client::admin::{Cluster, ResourceType, requests};
 use highwater_cluster_client::producer::Producer;
 use highwater_contents::json_lines::Target;
 use highwater_diagnosis::Client;
+use highwater_diagnosis::text::duration;
 use highwater_host::clock::now_ms;
 use highwater_subjects::{Subjects, TOPIC};
+use kafka_protocol::ResponseError;
 use tokio::time::timeout;
 
 use super::{Mode, Work};
@@ -19,8 +21,9 @@ use crate::schemas::{NO_TOPIC, Schemas, UNREADABLE, has_class};
 /// How long records wait for a check that can only warn.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 const DENIED: &str = "TopicAuthorizationException";
-/// The bit of Read among a topic's authorized operations.
+/// Bits among a topic's authorized operations.
 const READ: i32 = 1 << 3;
+const DESCRIBE_CONFIGS: i32 = 1 << 10;
 const BATCH_BYTES: usize = 256 << 10;
 
 impl Work {
@@ -50,14 +53,18 @@ impl Work {
         let cluster = self.cluster.as_ref().context("the producer has begun")?;
         let topics = cluster.list_topics().await?;
         let exists = |name: &str| topics.iter().any(|it| it.name == name);
-        if !exists(topic) {
-            let suggestion = suggestion(topic, &topics);
+        // The list also lacks the topics that the client may not describe.
+        if !exists(topic) && is_unknown(cluster, topic).await? {
+            // A broker's answer does not tell whether it is creating the topic.
             warn(&format!(
-                "The topic {topic} was not found; asking the brokers to create it.{suggestion}"
+                "The topic {topic} does not exist; waiting up to {} for it. The brokers create it only if \
+                 auto.create.topics.enable is true.{}",
+                duration(self.config.max_block.as_millis() as u64),
+                suggestion(topic, &topics)
             ));
         }
         let only_checks = !needs_schemas && self.mode != Mode::Json;
-        if only_checks && (!exists(TOPIC) || lacks_read(cluster).await) {
+        if only_checks && (!exists(TOPIC) || lacks(cluster, TOPIC, READ).await) {
             return Ok(None);
         }
         let mut properties = self.properties.clone();
@@ -85,7 +92,13 @@ impl Work {
     pub(super) async fn begin_loading(&mut self, target: &mut Target) -> Result<()> {
         let mut producer = self.begin().await?;
         target.partitions = producer.partition_count();
-        let configs = configs(&producer, &self.arguments.topic).await?;
+        let topic = &self.arguments.topic;
+        let configs = configs(&producer, topic).await?.unwrap_or_else(|| {
+            warn(&format!(
+                "Without the DescribeConfigs permission on {topic}, timestamps are not compared with its retention."
+            ));
+            Vec::new()
+        });
         let deletes =
             |(name, value): &(String, String)| name == "cleanup.policy" && value != "compact";
         ensure!(
@@ -102,6 +115,23 @@ impl Work {
             configs.iter().map(|(name, value)| (&**name, &**value)),
             now_ms(),
         );
+        self.fit_batches(&mut producer, &configs);
+        self.producer = Some(producer);
+        Ok(())
+    }
+
+    /// Fits the size of batches to the topic, unless asking for its limit would be denied.
+    pub(super) async fn enlarge_batches(&self, producer: &mut Producer) -> Result<()> {
+        let topic = &self.arguments.topic;
+        if !lacks(producer.cluster(), topic, DESCRIBE_CONFIGS).await
+            && let Some(configs) = configs(producer, topic).await?
+        {
+            self.fit_batches(producer, &configs);
+        }
+        Ok(())
+    }
+
+    fn fit_batches(&self, producer: &mut Producer, configs: &[(String, String)]) {
         let limit = configs.iter().find(|(name, _)| name == "max.message.bytes");
         if let Some(Ok(limit)) = limit.map(|(_, it)| it.parse::<usize>())
             && self.properties.get("batch.size").is_none()
@@ -109,23 +139,28 @@ impl Work {
             // Compression can make a batch larger.
             producer.resize_batches(BATCH_BYTES.min(limit / 2));
         }
-        self.producer = Some(producer);
-        Ok(())
     }
 }
 
-/// Whether a broker says that the client may not read the schemas. Before Kafka 2.3, brokers cannot be asked.
-async fn lacks_read(cluster: &Cluster) -> bool {
-    let request = requests::metadata(Some(&[TOPIC])).with_include_topic_authorized_operations(true);
+async fn is_unknown(cluster: &Cluster, topic: &str) -> Result<bool> {
+    let topics = cluster.metadata(Some(&[topic])).await?.topics;
+    let unknown = ResponseError::UnknownTopicOrPartition.code();
+    Ok(topics.iter().any(|it| it.error_code == unknown))
+}
+
+/// Whether a broker says that the client lacks an `operation` on a topic. Before Kafka 2.3, brokers cannot be asked.
+async fn lacks(cluster: &Cluster, topic: &str, operation: i32) -> bool {
+    let request = requests::metadata(Some(&[topic])).with_include_topic_authorized_operations(true);
     let response = cluster.call_any("describeTopics", &request).await;
     let topics = response.into_iter().flat_map(|it| it.topics);
     // A negative number means that the broker does not say.
     topics
         .map(|it| it.topic_authorized_operations)
-        .any(|bits| bits >= 0 && bits & READ == 0)
+        .any(|bits| bits >= 0 && bits & operation == 0)
 }
 
-async fn configs(producer: &Producer, topic: &str) -> Result<Vec<(String, String)>> {
+/// The topic's settings, or `None` if the client may not describe them.
+async fn configs(producer: &Producer, topic: &str) -> Result<Option<Vec<(String, String)>>> {
     let (cluster, names) = (producer.cluster(), [topic]);
     // Another broker may not know a new topic yet.
     let described = cluster.retry("describeConfigs", async || {
@@ -134,16 +169,9 @@ async fn configs(producer: &Producer, topic: &str) -> Result<Vec<(String, String
             .await
     });
     let configs = match Box::pin(described).await {
-        Err(error) if error.class == DENIED => {
-            warn(&format!(
-                "Without the DescribeConfigs permission on {topic}, timestamps are not compared with its retention."
-            ));
-            Vec::new()
-        }
-        result => result?,
+        Err(error) if error.class == DENIED => return Ok(None),
+        result => result?.into_iter().flatten(),
     };
-    let configs = configs.into_iter().flatten();
-    Ok(configs
-        .filter_map(|it| Some((it.name.to_string(), it.value?.to_string())))
-        .collect())
+    let configs = configs.filter_map(|it| Some((it.name.to_string(), it.value?.to_string())));
+    Ok(Some(configs.collect()))
 }

@@ -13,22 +13,25 @@ fn record(bytes: usize) -> Record {
 }
 
 const ID: Option<ProducerId> = Some((7, 0));
+const LEADER: i32 = 1;
 const BATCH_SIZE: usize = 1_000;
 const BUFFER_MEMORY: usize = 20_000;
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
 
 fn accumulator() -> Accumulator {
     let properties = ClientProperties::default();
-    Accumulator::new(&ProducerConfig {
+    let mut records = Accumulator::new(&ProducerConfig {
         batch_size: BATCH_SIZE,
         buffer_memory: BUFFER_MEMORY,
         ..ProducerConfig::of(&properties).expect("sound")
-    })
+    });
+    records.set_leaders(&[Some(LEADER); 100]);
+    records
 }
 
-/// Takes a batch of partition 0.
+/// Takes the only batch that may be sent.
 fn take(records: &mut Accumulator, now: Instant) -> Option<Batch> {
-    let mut taken = records.drain(0..1, ID, 10_000, now).expect("built");
+    let mut taken = records.drain(LEADER, ID, 10_000, now).expect("built");
     assert!(taken.len() < 2);
     taken.pop().map(|(_, batch)| batch)
 }
@@ -60,18 +63,18 @@ fn a_batch_is_complete_when_it_is_full_or_old() {
         Some(now + Duration::from_millis(5))
     );
     let first = records
-        .drain(0..1, Some((7, 0)), 10_000, now)
+        .drain(LEADER, Some((7, 0)), 10_000, now)
         .expect("built");
     assert_eq!(sequences(&first), [(0, 0)]);
     assert!(
         records
-            .drain(0..1, Some((7, 0)), 10_000, now)
+            .drain(LEADER, Some((7, 0)), 10_000, now)
             .expect("built")
             .is_empty()
     );
     records.close(now + Duration::from_millis(5), false);
     let second = records
-        .drain(0..1, Some((7, 0)), 10_000, now)
+        .drain(LEADER, Some((7, 0)), 10_000, now)
         .expect("built");
     assert_eq!(sequences(&second), [(0, 2)]);
     for (partition, batch) in first.iter().chain(&second) {
@@ -87,15 +90,15 @@ fn a_load_that_never_stops_stays_within_the_buffer() {
     let mut records = accumulator();
     let record = record(100);
     for number in 0..10_000 {
-        while !records.has_capacity(number % 3, &record) {
-            let batches = records.drain(0..3, None, 1, now).expect("built");
+        while !records.has_capacity(&record) {
+            let batches = records.drain(LEADER, None, 1, now).expect("built");
             for (partition, batch) in &batches {
                 records.on_done(*partition, batch);
             }
             assert!(!batches.is_empty() && !records.is_empty());
         }
         records.append(number % 3, &record, now);
-        let queues = records.queues.values();
+        let queues = records.queues.iter();
         let batches = queues.flat_map(|queue| queue.ready.iter().chain(&queue.open));
         let taken: usize = batches.map(|batch| batch.memory).sum();
         assert_eq!(records.available_memory(), BUFFER_MEMORY - taken);
@@ -103,7 +106,7 @@ fn a_load_that_never_stops_stays_within_the_buffer() {
     records.close(now, true);
     while !records.is_empty() {
         assert!(records.available_memory() < BUFFER_MEMORY);
-        for (partition, batch) in records.drain(0..3, None, 1, now).expect("built") {
+        for (partition, batch) in records.drain(LEADER, None, 1, now).expect("built") {
             records.on_done(partition, &batch);
         }
     }
@@ -111,23 +114,41 @@ fn a_load_that_never_stops_stays_within_the_buffer() {
 }
 
 #[test]
-fn a_batch_has_all_its_memory_from_the_beginning() {
+fn a_batch_holds_only_the_memory_of_its_records() {
+    let now = Instant::now();
+    let (mut records, small) = (accumulator(), record(10));
+    // At `BATCH_SIZE` each, a fifth of these batches would fill the buffer.
+    for partition in (0..100).chain(0..100) {
+        assert!(records.has_capacity(&small));
+        assert!(!records.append(partition, &small, now));
+    }
+    let left = BUFFER_MEMORY - 100 * (small.size_of_own_batch() + small.size_in_bytes());
+    assert_eq!(records.available_memory(), left);
+    assert!(!records.has_capacity(&record(left)));
+}
+
+#[test]
+fn partitions_take_turns_and_follow_their_leader() {
     let now = Instant::now();
     let mut records = accumulator();
-    records.append(0, &record(10), now);
-    assert_eq!(records.available_memory(), BUFFER_MEMORY - BATCH_SIZE);
-    records.append(0, &record(10), now);
-    assert_eq!(records.available_memory(), BUFFER_MEMORY - BATCH_SIZE);
-    let large = record(18_500);
-    assert!(records.has_capacity(1, &large));
-    records.append(1, &large, now);
-    let left = BUFFER_MEMORY - BATCH_SIZE - large.size_of_own_batch();
-    assert_eq!(records.available_memory(), left);
-    assert!(left < BATCH_SIZE);
-    // What has a batch has room; what needs one has none.
-    assert!(records.has_capacity(0, &record(10)));
-    assert!(!records.has_capacity(0, &record(900)));
-    assert!(!records.has_capacity(1, &record(10)));
+    for partition in [7, 7, 7, 3, 3] {
+        records.append(partition, &record(2_000), now);
+    }
+    assert_eq!(records.turns[&LEADER], [7, 3]);
+    let next = |records: &mut Accumulator, leader| {
+        sequences(&records.drain(leader, ID, 1, now).expect("built"))
+    };
+    assert_eq!(next(&mut records, LEADER), [(7, 0)]);
+    assert_eq!(next(&mut records, LEADER), [(3, 0)]);
+    let mut leaders = [Some(LEADER); 100];
+    (leaders[3], leaders[7]) = (None, Some(2));
+    records.set_leaders(&leaders);
+    assert!(!records.has_ready(LEADER, now));
+    assert_eq!(next(&mut records, 2), [(7, 1)]);
+    records.set_leaders(&[Some(LEADER); 100]);
+    assert_eq!(next(&mut records, LEADER), [(3, 1)]);
+    assert_eq!(next(&mut records, LEADER), [(7, 2)]);
+    assert!(records.turns[&LEADER].is_empty());
 }
 
 #[test]
@@ -197,14 +218,14 @@ fn what_is_made_and_not_sent_leaves_no_gap() {
     for partition in [0, 1] {
         records.append(partition, &record(2_000), now);
     }
-    let taken = records.drain(0..2, ID, 3_000, now).expect("built");
+    let taken = records.drain(LEADER, ID, 3_000, now).expect("built");
     assert_eq!(sequences(&taken), [(0, 0)]);
     let due = now + DELIVERY_TIMEOUT;
     let expired = records.expire(due);
     assert_eq!(expired.len(), 1, "what is on its way waits for its answer");
     assert!(expired[0].batch.is_sealed() && !expired[0].batch.is_in_sequence);
     records.append(1, &record(2_000), due);
-    let taken = records.drain(1..2, ID, 3_000, due).expect("built");
+    let taken = records.drain(LEADER, ID, 3_000, due).expect("built");
     assert_eq!(sequences(&taken), [(1, 0)]);
 }
 
@@ -242,7 +263,7 @@ fn what_failed_is_sent_again_in_its_order() {
         records.append(0, &record(2_000), time);
         batches.extend(
             records
-                .drain(0..1, Some((7, 0)), 10_000, time)
+                .drain(LEADER, Some((7, 0)), 10_000, time)
                 .expect("built"),
         );
     }
@@ -255,7 +276,7 @@ fn what_failed_is_sent_again_in_its_order() {
     assert!(records.is_retrying(0));
     assert!(
         records
-            .drain(0..1, Some((7, 0)), 10_000, later)
+            .drain(LEADER, Some((7, 0)), 10_000, later)
             .expect("built")
             .is_empty()
     );
@@ -265,7 +286,7 @@ fn what_failed_is_sent_again_in_its_order() {
     for _ in 0..3 {
         again.extend(
             records
-                .drain(0..1, Some((7, 0)), 10_000, later)
+                .drain(LEADER, Some((7, 0)), 10_000, later)
                 .expect("built"),
         );
     }
@@ -280,7 +301,7 @@ fn a_request_has_one_batch_of_a_partition_and_not_too_many_bytes() {
     for partition in [0, 0, 1, 2] {
         records.append(partition, &record(2_000), now);
     }
-    let taken = records.drain(0..3, None, 4_500, now).expect("built");
+    let taken = records.drain(LEADER, None, 4_500, now).expect("built");
     assert_eq!(sequences(&taken), [(0, -1), (1, -1)]);
 }
 
@@ -290,14 +311,14 @@ fn sequences_begin_anew_with_a_new_id() {
     let mut records = accumulator();
     records.append(0, &record(2_000), now);
     let (_, batch) = records
-        .drain(0..1, Some((7, 0)), 10_000, now)
+        .drain(LEADER, Some((7, 0)), 10_000, now)
         .expect("built")
         .remove(0);
     records.on_retry(0, batch, now);
     assert!(records.is_quiet());
     records.reset_sequences();
     let again = records
-        .drain(0..1, Some((8, 0)), 10_000, now)
+        .drain(LEADER, Some((8, 0)), 10_000, now)
         .expect("built");
     assert_eq!(sequences(&again), [(0, 0)]);
     let header = BatchHeader::parse(&again[0].1.bytes()).expect("a batch");
@@ -318,7 +339,7 @@ fn a_partition_keeps_its_producer_id_for_a_batch_in_doubt_until_the_leader_refus
         records.reset_sequences();
         for sequence in 0..2 {
             let sent = records
-                .drain(0..1, Some((8, 0)), 10_000, now)
+                .drain(LEADER, Some((8, 0)), 10_000, now)
                 .expect("built");
             let header = BatchHeader::parse(&sent[0].1.bytes()).expect("a batch");
             assert_eq!((header.producer_id, header.base_sequence), (id, sequence));

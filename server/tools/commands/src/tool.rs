@@ -25,6 +25,9 @@ const CLUSTER_TOOL: &str = "cluster-tool";
 /// The one tool for which Kafka has no script.
 const REBALANCE: &str = "rebalance";
 
+/// As much as a pipe takes at once on Linux.
+const OUTPUT_BUFFER_BYTES: usize = 64 << 10;
+
 /// The tools; the name of each is that of Kafka's script without `kafka-` and `.sh`.
 #[derive(Debug, Subcommand)]
 pub enum Tool {
@@ -168,7 +171,7 @@ pub(crate) fn run_on_stdout(work: impl AsyncFnOnce(&mut dyn Write) -> Result<()>
         .build();
     let result = match runtime {
         Ok(runtime) => {
-            let mut out = BufWriter::new(io::stdout().lock());
+            let mut out = BufWriter::with_capacity(OUTPUT_BUFFER_BYTES, io::stdout().lock());
             let result = runtime.block_on(outage::explained(Box::pin(work(&mut out))));
             // Flush first, so that the output appears before the error message.
             result.and(out.flush().map_err(Error::from))

@@ -264,7 +264,7 @@ impl Consumer {
     /// Sets the fetch positions to `offsets`. Other partitions keep their buffered records, which a commit must not pass.
     pub fn seek(&mut self, offsets: &Offsets) {
         self.received
-            .retain(|it| !offsets.contains_key(&it.partition));
+            .retain(|it| !offsets.contains_key(&*it.partition));
         for (partition, offset) in offsets {
             let position = self.positions.entry(partition.clone()).or_default();
             position.begin_at(*offset);
@@ -274,6 +274,9 @@ impl Consumer {
     /// Reads each partition only up to its offset in `ends`. [`next`](Self::next) then returns `None` at the end, and
     /// fails if a topic is deleted.
     pub fn stop_at(&mut self, ends: Offsets) {
+        for buffered in &mut self.received {
+            buffered.end = ends.get(&*buffered.partition).copied().unwrap_or(i64::MIN);
+        }
         self.ends = Some(ends);
     }
 
@@ -284,7 +287,7 @@ impl Consumer {
 
     /// Whether all records before the end offsets of the assigned partitions have been returned.
     pub fn is_at_end(&self) -> bool {
-        self.received.is_empty() && self.has_fetched_all()
+        self.received.iter().all(|it| it.first_unread().is_none()) && self.has_fetched_all()
     }
 
     /// The ids of the `wanted` topics, if all are known. A consumer without end offsets gets `None`, because it follows
@@ -324,7 +327,12 @@ impl Consumer {
     }
 
     pub(super) fn is_beyond_end(&self, partition: &TopicPartition, offset: i64) -> bool {
-        (self.ends.as_ref())
-            .is_some_and(|ends| ends.get(partition).is_none_or(|end| offset >= *end))
+        offset >= self.end_of(partition)
+    }
+
+    /// The offset at which reading stops. With end offsets, nothing is read of a partition that has none.
+    pub(super) fn end_of(&self, partition: &TopicPartition) -> i64 {
+        let end = |ends: &Offsets| ends.get(partition).copied().unwrap_or(i64::MIN);
+        self.ends.as_ref().map_or(i64::MAX, end)
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
@@ -18,6 +19,7 @@ use super::group::{EVICTED, Membership};
 use super::member::Member;
 use super::position::{ListedOffsets, Position, no_offset};
 use super::protocol::Protocol;
+use super::records::{Records, corrupt};
 use super::subscription::{Received, Subscription};
 use crate::admin::{ClientProperties, Cluster, KafkaError, TopicPartition};
 use crate::outage::{Wait, WaitKind};
@@ -40,6 +42,21 @@ pub(super) enum Answer {
 
 type InFlight = Pin<Box<dyn Future<Output = Answer>>>;
 
+/// The fetched records of one partition that have not been returned.
+pub(super) struct Buffered {
+    pub(super) partition: Arc<TopicPartition>,
+    records: Records,
+    /// The partition's [end offset](Consumer::stop_at), which is not looked up for each record.
+    pub(super) end: i64,
+}
+
+impl Buffered {
+    /// The offset below which no record remains to be returned, or `None` if none remains at all.
+    pub(super) fn first_unread(&self) -> Option<i64> {
+        self.records.first_unread().filter(|it| *it < self.end)
+    }
+}
+
 pub struct Consumer {
     pub(super) cluster: Cluster,
     pub(super) config: ConsumerConfig,
@@ -57,7 +74,7 @@ pub struct Consumer {
     pub(super) in_flight: FuturesUnordered<InFlight>,
     /// The leaders with a request in flight.
     pub(super) busy: Vec<i32>,
-    pub(super) received: VecDeque<Received>,
+    pub(super) received: VecDeque<Buffered>,
     pub(super) next_metadata: Instant,
     /// The earliest time for the next lookup of missing leaders and offsets.
     pub(super) next_look_up: Instant,
@@ -122,9 +139,14 @@ impl Consumer {
     }
 
     /// Whether a fetched record is buffered, so that `next` neither waits nor commits.
-    pub fn has_received(&self) -> bool {
-        let mut received = self.received.iter();
-        received.any(|it| !self.is_beyond_end(&it.partition, it.fetched.record.offset))
+    pub fn has_received(&mut self) -> bool {
+        while let Some(first) = self.received.front_mut() {
+            if first.records.has_next_before(first.end) {
+                return true;
+            }
+            self.received.pop_front();
+        }
+        false
     }
 
     /// The next record, which counts as consumed once it is returned; `None` when there is none until the deadline.
@@ -140,14 +162,14 @@ impl Consumer {
     ) -> Result<Option<Received>, KafkaError> {
         let (mut idle, mut blocked) = (None, None);
         loop {
-            if let Some(received) = self.received.pop_front() {
-                if self.is_beyond_end(&received.partition, received.fetched.record.offset) {
-                    continue;
-                }
-                if let Some(position) = self.positions.get_mut(&received.partition) {
-                    position.consumed = Some(received.fetched.record.offset + 1);
-                }
-                return Ok(Some(received));
+            if self.has_received()
+                && let Some(first) = self.received.front_mut()
+                && let Some(fetched) = first.records.next()
+            {
+                return Ok(Some(Received {
+                    fetched: fetched.map_err(|error| corrupt(&first.partition, &error))?,
+                    partition: Arc::clone(&first.partition),
+                }));
             }
             if self.is_at_end() || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return Ok(None);
@@ -277,18 +299,18 @@ impl Consumer {
     /// The offset at which the next owner of each partition continues. It lies past the transaction markers and aborted
     /// records that follow the last returned record, or the group's lag would never reach zero.
     fn offsets_to_commit(&self) -> Offsets {
-        let mut first_buffered = BTreeMap::new();
-        for received in &self.received {
-            let offset = received.fetched.record.offset;
-            first_buffered.entry(&received.partition).or_insert(offset);
-        }
+        let buffered = self.received.iter();
+        let first_buffered = BTreeMap::from_iter(
+            buffered.filter_map(|it| Some((&*it.partition, it.first_unread()?))),
+        );
         let offsets = self.positions.iter().filter_map(|(partition, position)| {
-            let mut next = first_buffered.get(partition).copied().or(position.fetch);
-            if let Some(ends) = &self.ends {
-                // Records beyond the end offset were fetched, but dropped.
-                next = next.min(ends.get(partition).copied());
-            }
-            Some((partition.clone(), next.max(position.consumed)?))
+            let next = first_buffered.get(partition).copied().or(position.fetch);
+            // Records beyond the end offset were fetched, but dropped.
+            let next = next.min(Some(self.end_of(partition)));
+            Some((
+                partition.clone(),
+                next.max(position.consumed).filter(|it| *it >= 0)?,
+            ))
         });
         offsets.collect()
     }
@@ -348,6 +370,7 @@ impl Consumer {
             .filter(|found| matches!(found.result, Ok((_, next)) if next > found.offset));
         let mut turns = served.count().saturating_sub(1).max(1);
         for found in answer.partitions {
+            let end = self.end_of(&found.partition);
             let Some(position) = self.positions.get_mut(&found.partition) else {
                 continue;
             };
@@ -363,11 +386,13 @@ impl Consumer {
                         position.rank = self.last_rank;
                     }
                     position.fetch = Some(next_offset);
-                    self.received
-                        .extend(records.into_iter().map(|fetched| Received {
-                            partition: found.partition.clone(),
-                            fetched,
-                        }));
+                    if records.first_unread().is_some() {
+                        self.received.push_back(Buffered {
+                            partition: Arc::new(found.partition),
+                            records,
+                            end,
+                        });
+                    }
                 }
                 Err(error) if error.is(ResponseError::OffsetOutOfRange) => {
                     let place = match self.config.reset {
@@ -379,7 +404,8 @@ impl Consumer {
                         "The log of {} does not have offset {}; continuing at its {place}.",
                         found.partition, found.offset
                     ));
-                    position.fetch = None;
+                    // A partition is fetched only when all its earlier records have been returned.
+                    position.consumed = position.fetch.take();
                     if self.ends.is_some() {
                         // The topic may have been recreated, which the lookup of the leader detects.
                         position.leader = None;

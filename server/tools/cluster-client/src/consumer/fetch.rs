@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::config::ConsumerConfig;
 use super::records;
-use super::records::Fetched;
+use super::records::Records;
 use crate::admin::{KafkaError, TopicPartition};
 
 const OLDEST_VERSION: i16 = 4;
@@ -37,7 +37,7 @@ pub(super) struct Found {
     pub(super) partition: TopicPartition,
     /// The offset that was asked for.
     pub(super) offset: i64,
-    pub(super) result: Result<(Vec<Fetched>, i64), KafkaError>,
+    pub(super) result: Result<(Records, i64), KafkaError>,
 }
 
 /// Fetches the `wanted` partitions from `leader`. A failed request becomes an error for each partition.
@@ -122,9 +122,8 @@ fn found(response: FetchResponse, wanted: Wanted, is_read_committed: bool) -> Ve
             let aborted = Vec::from_iter(aborted(&data).filter(|_| is_read_committed));
             let result = KafkaError::check(data.error_code, None).and_then(|()| {
                 let bytes: Bytes = data.records.unwrap_or_default();
-                records::read(&bytes, *offset, &aborted).map_err(|error| {
-                    KafkaError::of_client("CorruptRecordException", format!("{partition}: {error}"))
-                })
+                records::read(&bytes, *offset, &aborted)
+                    .map_err(|error| records::corrupt(&partition, &error))
             });
             partitions.push(Found {
                 partition,
@@ -171,7 +170,7 @@ mod tests {
         let response = FetchResponse::default().with_responses(vec![topic]);
         let wanted = [0, 1].map(|index| (TopicPartition::new("a", index), 3));
         let found = found(response, wanted.into(), false);
-        assert_eq!(found[0].result, Ok((vec![], 3)));
-        assert_eq!(found[1].result.as_ref().map_err(|error| error.code), Err(1));
+        assert!(matches!(&found[0].result, Ok((records, 3)) if records.first_unread().is_none()));
+        assert!(matches!(&found[1].result, Err(error) if error.code == 1));
     }
 }

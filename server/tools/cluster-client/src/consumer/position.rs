@@ -14,7 +14,7 @@ pub(super) struct ListedOffsets {
 pub(super) struct Position {
     /// The offset to fetch next; `None` until it is known.
     pub(super) fetch: Option<i64>,
-    /// The offset after the last returned record.
+    /// The offset that may be committed while `fetch` is not known.
     pub(super) consumed: Option<i64>,
     pub(super) leader: Option<i32>,
     /// Whether the group's committed offset has been fetched, so that it is not fetched again.

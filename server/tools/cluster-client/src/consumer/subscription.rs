@@ -1,5 +1,7 @@
 //! A consumer's subscription, and the records that it returns.
 
+use std::sync::Arc;
+
 use regex::Regex;
 
 use super::records::Fetched;
@@ -38,6 +40,6 @@ pub enum Start {
 /// A record that was read.
 #[derive(Debug, Clone)]
 pub struct Received {
-    pub partition: TopicPartition,
+    pub partition: Arc<TopicPartition>,
     pub fetched: Fetched,
 }

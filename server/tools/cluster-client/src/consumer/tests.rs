@@ -129,7 +129,7 @@ async fn a_leader_that_is_not_there_or_does_not_answer_holds_up_nobody_else() {
     let mut consumer = consumer(quick.port, &[]);
     let deadline = Instant::now() + Duration::from_secs(20);
     let received = consumer.next(Some(deadline)).await.unwrap().unwrap();
-    assert_eq!(received.partition, TopicPartition::new("t", 1));
+    assert_eq!(*received.partition, TopicPartition::new("t", 1));
     assert_eq!(received.fetched.record.offset, 7);
     // The others are still looked for, and there is nothing more.
     let deadline = Instant::now() + Duration::from_secs(1);

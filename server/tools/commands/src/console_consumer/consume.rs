@@ -1,16 +1,13 @@
 //! `highwater consume`: `console-consumer` with options to choose which records are printed, and to stop at the end.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io::Write;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
-use bytes::Bytes;
 use clap::Args;
-use highwater_cluster_client::admin::{EARLIEST, KafkaError, TopicPartition};
-use highwater_cluster_client::consumer::{
-    Bounds, Consumer, ConsumerConfig, Offsets, Received, Reset,
-};
+use highwater_cluster_client::admin::{EARLIEST, KafkaError};
+use highwater_cluster_client::consumer::{Bounds, Consumer, ConsumerConfig, Received, Reset};
 use highwater_contents::search::{Place, Search, Searcher};
 use highwater_host::clock::now_ms;
 use highwater_storage::record_batch::FieldKind;
@@ -18,6 +15,7 @@ use tokio::time::{Instant, timeout};
 
 use super::decoding::Decoding;
 use super::formatter::{Decodings, Formatter};
+use super::last::Last;
 use super::offset::{self, Offset, Start};
 use super::printing::{Printer, Source};
 use super::template::Template;
@@ -36,8 +34,8 @@ const FORMATS: [&str; 6] = [
     "key_deserializer",
     "value_deserializer",
 ];
-/// The factor by which `--last` widens its offset range in a partition that had too few records.
-const WIDENING: i64 = 8;
+/// A response of each broker may be in memory, and one of Kafka's default size, 50 MiB, is no faster.
+const FETCH_MAX_BYTES: &str = "16777216";
 pub(super) const TIMED_OUT: &str = "The brokers have not answered within --timeout-ms.";
 
 #[derive(Debug, Args)]
@@ -53,6 +51,10 @@ pub(crate) struct ConsumeArguments {
     /// Start this long ago (10m, 2h, 7d) or at this time (2026-01-31T12:00, in UTC unless a time zone is given)
     #[arg(long, value_name = "TIME", conflicts_with_all = STARTS, value_parser = |text: &str| since::parse(text, now_ms()))]
     since: Option<i64>,
+
+    /// Stop each partition before its first record of this time or later, and exit; TIME is as for --since
+    #[arg(long, value_name = "TIME", value_parser = |text: &str| since::parse(text, now_ms()))]
+    until: Option<i64>,
 
     /// Start each partition at an offset, -COUNT before its end, beginning, end, stored or s@TIME; e@TIME stops there
     #[arg(short, long, allow_negative_numbers = true, conflicts_with = "from_beginning", value_parser = |text: &str| offset::parse(text, now_ms()))]
@@ -86,9 +88,19 @@ pub(crate) async fn run(
 ) -> Result<()> {
     let ConsumeArguments { last, since, .. } = arguments;
     let (start, until) = offset::range(&arguments.offset)?;
+    ensure!(
+        until.is_none() || arguments.until.is_none(),
+        "--until and -o e@TIME cannot be used together."
+    );
+    let until = until.or(arguments.until);
+    if let (Some(since), Some(until)) = (since, until) {
+        ensure!(since < until, "--until must be later than --since.");
+    }
     let mut plan = console.plan_from(start)?;
     plan.properties
         .set_default("isolation.level", "read_committed");
+    plan.properties
+        .set_default("fetch.max.bytes", FETCH_MAX_BYTES);
     let has_group = plan.properties.get("group.id").is_some();
     let is_placed = last.is_some() || since.is_some();
     ensure!(
@@ -171,21 +183,15 @@ pub(crate) async fn run(
         if bounds.ends.is_empty() && (exits || is_placed) {
             warn("No topic matches --include.");
         }
-        match (last, start) {
-            (Some(count), _) => {
-                selection
-                    .read_last(count, &bounds.starts, &bounds.ends)
-                    .await?
-            }
-            (_, Some(start)) => {
-                selection
-                    .consumer
-                    .seek(&start.within(&bounds, plan.is_reset_chosen, exits))
-            }
-            _ => {}
+        if let (None, Some(start)) = (last, start) {
+            let starts = start.within(&bounds, plan.is_reset_chosen, exits);
+            selection.consumer.seek(&starts);
         }
         if until.is_some() {
             bounds.limit(&selection.bounds(until).await?.starts);
+        }
+        if let Some(count) = last {
+            selection.read_last(count, &bounds).await?;
         }
         early_end = of_open_transactions(&bounds);
         if exits {
@@ -267,19 +273,16 @@ impl Selection<'_> {
             return true;
         };
         let record = &received.fetched.record;
-        let headers = record.headers.iter();
-        let headers = headers.flat_map(|it| [Some(&it.key), it.value.as_ref()]);
-        let fields = [
-            (FieldKind::Key, &record.key),
-            (FieldKind::Value, &record.value),
-        ];
-        let fields = fields
-            .map(|(kind, bytes)| (kind, bytes.as_ref()))
-            .into_iter();
-        for (kind, bytes) in fields.chain(headers.map(|it| (FieldKind::Header, it))) {
-            if let Some(bytes) = bytes {
+        let mut take = |kind, field: Option<&[u8]>| {
+            if let Some(bytes) = field {
                 searcher.take(kind, bytes, true);
             }
+        };
+        take(FieldKind::Key, record.key.as_deref());
+        take(FieldKind::Value, record.value.as_deref());
+        for header in &record.headers {
+            take(FieldKind::Header, Some(&header.key));
+            take(FieldKind::Header, header.value.as_deref());
         }
         for header in &record.headers {
             searcher.take_header(&header.key, header.value.as_deref());
@@ -295,89 +298,36 @@ impl Selection<'_> {
         matches.is_some()
     }
 
-    /// Reads the last `count` matching records between `starts` and `ends`. Their first offset cannot be computed,
-    /// because transaction markers, compaction and the filter all leave gaps. So this reads increasingly wide ranges,
-    /// backwards from the end.
-    async fn read_last(&mut self, count: u32, starts: &Offsets, ends: &Offsets) -> Result<()> {
-        let (mut width, count) = (i64::from(count), count as usize);
-        let mut found: BTreeMap<TopicPartition, VecDeque<Received>> = BTreeMap::new();
-        let mut until = ends.clone();
-        loop {
-            let from = Offsets::from_iter(until.iter().map(|(partition, until)| {
-                let has_enough = found.get(partition).map_or(0, VecDeque::len) >= count;
-                let start = starts
-                    .get(partition)
-                    .filter(|_| !has_enough)
-                    .unwrap_or(until);
-                (partition.clone(), (until - width).max(*start).min(*until))
-            }));
-            if from == until {
-                break;
-            }
-            self.consumer.seek(&from);
-            self.consumer.stop_at(until);
-            let mut earlier: BTreeMap<TopicPartition, VecDeque<Received>> = BTreeMap::new();
+    /// Reads the last `count` matching records within `bounds`.
+    async fn read_last(&mut self, count: u32, bounds: &Bounds) -> Result<()> {
+        let mut last = Last::new(count, bounds);
+        // So that all leaders are looked up at once.
+        self.consumer.seek(&bounds.ends);
+        while let Some((starts, ends)) = last.next_ranges() {
+            self.consumer.seek(&starts);
+            self.consumer.stop_at(ends);
             while let Some(received) = self
                 .consumer
                 .next(self.timeout.map(|it| Instant::now() + it))
                 .await?
             {
                 if self.searcher.is_none() || self.select(&mut received.clone()).await?.is_some() {
-                    let records = earlier.entry(received.partition.clone()).or_default();
-                    records.push_back(detached(received));
-                    records.drain(..records.len().saturating_sub(count));
+                    last.add(received);
                 }
             }
             if !self.consumer.is_at_end() {
                 return Err(self.timed_out());
             }
-            for (partition, mut records) in earlier {
-                let later = found.entry(partition).or_default();
-                records.append(later);
-                *later = records;
-            }
-            (until, width) = (from, width.saturating_mul(WIDENING));
         }
-        self.last = Some(latest(found.into_values().collect(), count));
+        self.last = Some(last.into_records());
         Ok(())
     }
-}
-
-/// Copies the record's bytes, so that the record does not keep its whole fetch response in memory.
-fn detached(mut received: Received) -> Received {
-    let record = &mut received.fetched.record;
-    let headers = record.headers.iter_mut();
-    let headers = headers.flat_map(|it| [Some(&mut it.key), it.value.as_mut()]);
-    let fields = [record.key.as_mut(), record.value.as_mut()].into_iter();
-    for bytes in fields.chain(headers).flatten() {
-        *bytes = Bytes::copy_from_slice(bytes);
-    }
-    received
-}
-
-/// The latest `count` records by timestamp, oldest first. Those of one partition stay in the order of their offsets.
-fn latest(mut partitions: Vec<VecDeque<Received>>, count: usize) -> VecDeque<Received> {
-    let mut merged = VecDeque::new();
-    while merged.len() < count {
-        let time = |records: &&mut VecDeque<Received>| {
-            records.back().map(|it| it.fetched.record.timestamp)
-        };
-        let Some(record) = partitions
-            .iter_mut()
-            .max_by_key(time)
-            .and_then(VecDeque::pop_back)
-        else {
-            break;
-        };
-        merged.push_front(record);
-    }
-    merged
 }
 
 impl Source for Selection<'_> {
     const FAILS_ON_ERRORS: bool = true;
 
-    fn has_received(&self) -> bool {
+    fn has_received(&mut self) -> bool {
         self.last.is_some() || self.consumer.has_received()
     }
 
@@ -411,8 +361,11 @@ impl Source for Selection<'_> {
     }
 
     async fn select(&mut self, received: &mut Received) -> Result<Option<Decodings>> {
-        let stored = self.keeps_bytes.then(|| received.fetched.record.clone());
-        let decodings = self.decoding.decode(received).await?;
+        let (mut stored, mut decodings) = (None, Decodings::default());
+        if self.decoding.may_decode(&received.fetched.record) {
+            stored = self.keeps_bytes.then(|| received.fetched.record.clone());
+            decodings = self.decoding.decode(received).await?;
+        }
         let is_selected = self.last.is_some() || self.matches(received);
         if let Some(stored) = stored {
             received.fetched.record = stored;

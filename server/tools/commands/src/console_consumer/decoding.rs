@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Error, Result, bail};
 use highwater_cluster_client::{admin::ClientProperties, consumer::Received};
 use highwater_contents::search::{Search, Searcher, is_whole_match};
-use highwater_storage::record_batch::FieldKind;
+use highwater_storage::record_batch::{FieldKind, Record};
 use highwater_subjects::{Decoded, Decoder};
 
 use super::formatter::Decodings;
@@ -71,6 +71,15 @@ impl<'a> Decoding<'a> {
             is_unchecked: false,
             reported: Default::default(),
         }
+    }
+
+    /// False for most records that [`decode`](Self::decode) would leave as they are, and much cheaper.
+    pub(super) fn may_decode(&self, record: &Record) -> bool {
+        let is_framed = |field: Option<&[u8]>| field.is_some_and(|it| Decoder::is_framed(it, None));
+        self.is_on != Some(false)
+            && (!record.headers.is_empty()
+                || is_framed(record.key.as_deref())
+                || is_framed(record.value.as_deref()))
     }
 
     pub(super) async fn decode(&mut self, received: &mut Received) -> Result<Decodings> {

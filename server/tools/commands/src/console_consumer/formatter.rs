@@ -1,6 +1,6 @@
 //! How a record is printed, by the names of Kafka's formatters.
 
-use std::io::Write;
+use std::io::Write as _;
 
 use anyhow::{Error, Result, bail};
 use highwater_cluster_client::consumer::Received;
@@ -89,13 +89,14 @@ impl Formatter {
         }
     }
 
-    /// Prints a record. Only records of a share group have a delivery count.
+    /// Appends the text of a record to `out`, or a part of it before an error. Only records of a share group have a
+    /// delivery count.
     pub(super) fn write(
         &self,
         received: &Received,
         deliveries: Option<i16>,
         decodings: Decodings,
-        out: &mut dyn Write,
+        out: &mut Vec<u8>,
     ) -> Result<()> {
         match self {
             Formatter::Default(formatter) => formatter.write(received, deliveries, out),
@@ -113,22 +114,15 @@ impl Formatter {
 }
 
 /// Unlike the other formatters, this one gets the record as it is stored.
-fn json_line(received: &Received, [key, value]: Decodings, out: &mut dyn Write) -> Result<()> {
+fn json_line(received: &Received, [key, value]: Decodings, out: &mut Vec<u8>) -> Result<()> {
     let (partition, record) = (&received.partition, &received.fetched.record);
     let decoded = [(key, &record.key), (value, &record.value)].map(|(decoded, data)| {
         let mut decoded = highwater_subjects::files::json_lines::for_line(decoded?, data.as_ref()?);
         decoded.json = printable::lines(&decoded.json).into_owned();
         Some(decoded)
     });
-    let mut line = Vec::with_capacity(512);
-    json_lines::write(
-        &mut line,
-        &partition.topic,
-        partition.partition,
-        record,
-        &decoded,
-    );
-    Ok(out.write_all(&line)?)
+    json_lines::write(out, &partition.topic, partition.partition, record, &decoded);
+    Ok(())
 }
 
 fn log_line(received: &Received) -> String {
@@ -150,7 +144,7 @@ fn coordinator(
     kind: CoordinatorKind,
     types: &[i16],
     received: &Received,
-    out: &mut dyn Write,
+    out: &mut Vec<u8>,
 ) -> Result<()> {
     let record = &received.fetched.record;
     let Some(key) = &record.key else {
@@ -235,61 +229,62 @@ impl DefaultFormatter {
         })
     }
 
-    fn bytes(&self, deserializer: Option<Deserializer>, bytes: Option<&[u8]>) -> Result<Vec<u8>> {
+    fn field(
+        &self,
+        deserializer: Option<Deserializer>,
+        bytes: Option<&[u8]>,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
         let bytes = bytes.unwrap_or(self.null_literal.as_bytes());
         match deserializer {
-            Some(deserializer) => Ok(deserializer.text(bytes).map_err(Error::msg)?.into_bytes()),
-            None => Ok(bytes.to_vec()),
+            Some(it) => out.extend_from_slice(it.text(bytes).map_err(Error::msg)?.as_bytes()),
+            None => out.extend_from_slice(bytes),
         }
-    }
-
-    fn write(
-        &self,
-        received: &Received,
-        deliveries: Option<i16>,
-        out: &mut dyn Write,
-    ) -> Result<()> {
-        let record = &received.fetched.record;
-        let timestamp_type = received.fetched.timestamp_type.name();
-        let mut columns: Vec<Vec<u8>> = Vec::new();
-        for column in &self.columns {
-            columns.push(match *column {
-                "print.timestamp" => format!("{timestamp_type}:{}", record.timestamp).into(),
-                "print.partition" => format!("Partition:{}", received.partition.partition).into(),
-                "print.offset" => format!("Offset:{}", record.offset).into(),
-                "print.delivery" => match deliveries {
-                    Some(count) => format!("Delivery:{count}").into(),
-                    None => "Delivery:NOT_PRESENT".into(),
-                },
-                // Kafka's tool drops the leader epoch before it passes a record to its formatter.
-                "print.epoch" => "Epoch:NOT_PRESENT".into(),
-                "print.headers" => self.header_column(received)?,
-                "print.key" => self.bytes(self.key, record.key.as_deref())?,
-                _ => self.bytes(self.value, record.value.as_deref())?,
-            });
-        }
-        if columns.is_empty() {
-            return Ok(());
-        }
-        let mut line = columns.join(self.key_separator.as_bytes());
-        line.extend(self.line_separator.as_bytes());
-        out.write_all(&line)?;
         Ok(())
     }
 
-    fn header_column(&self, received: &Received) -> Result<Vec<u8>> {
+    fn write(&self, received: &Received, deliveries: Option<i16>, out: &mut Vec<u8>) -> Result<()> {
+        let (record, timestamp_type) = (&received.fetched.record, received.fetched.timestamp_type);
+        for (index, column) in self.columns.iter().enumerate() {
+            match *column {
+                "print.value" => self.field(self.value, record.value.as_deref(), out)?,
+                "print.key" => self.field(self.key, record.key.as_deref(), out)?,
+                "print.timestamp" => write!(out, "{}:{}", timestamp_type.name(), record.timestamp)?,
+                "print.partition" => write!(out, "Partition:{}", received.partition.partition)?,
+                "print.offset" => write!(out, "Offset:{}", record.offset)?,
+                "print.delivery" => match deliveries {
+                    Some(count) => write!(out, "Delivery:{count}")?,
+                    None => write!(out, "Delivery:NOT_PRESENT")?,
+                },
+                // Kafka's tool drops the leader epoch before it passes a record to its formatter.
+                "print.epoch" => write!(out, "Epoch:NOT_PRESENT")?,
+                _ => self.header_column(received, out)?,
+            }
+            let is_last = index + 1 == self.columns.len();
+            let separator = if is_last {
+                &self.line_separator
+            } else {
+                &self.key_separator
+            };
+            out.extend_from_slice(separator.as_bytes());
+        }
+        Ok(())
+    }
+
+    fn header_column(&self, received: &Received, out: &mut Vec<u8>) -> Result<()> {
         let headers = &received.fetched.record.headers;
         if headers.is_empty() {
-            return Ok(b"NO_HEADERS".to_vec());
+            out.extend_from_slice(b"NO_HEADERS");
         }
-        let mut texts = Vec::new();
-        for header in headers {
-            let mut text = header.key.to_vec();
-            text.push(b':');
-            text.extend(self.bytes(self.headers, header.value.as_deref())?);
-            texts.push(text);
+        for (index, header) in headers.iter().enumerate() {
+            if index > 0 {
+                out.extend_from_slice(self.headers_separator.as_bytes());
+            }
+            out.extend_from_slice(&header.key);
+            out.push(b':');
+            self.field(self.headers, header.value.as_deref(), out)?;
         }
-        Ok(texts.join(self.headers_separator.as_bytes()))
+        Ok(())
     }
 }
 
@@ -303,7 +298,7 @@ mod tests {
 
     fn received(key: Option<&'static [u8]>, value: Option<&'static [u8]>) -> Received {
         Received {
-            partition: TopicPartition::new("t", 2),
+            partition: TopicPartition::new("t", 2).into(),
             fetched: Fetched {
                 record: Record {
                     offset: 7,

@@ -6,6 +6,7 @@ pub(crate) mod consume;
 mod decoding;
 mod deserializer;
 mod formatter;
+mod last;
 mod offset;
 mod options;
 mod printing;
@@ -68,7 +69,7 @@ struct Reader {
 }
 
 impl Source for Reader {
-    fn has_received(&self) -> bool {
+    fn has_received(&mut self) -> bool {
         self.consumer.has_received()
     }
 

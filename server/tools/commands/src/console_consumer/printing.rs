@@ -12,13 +12,16 @@ use super::options::ConsoleOptions;
 use crate::error::{Exit, warn};
 use crate::signals::Signals;
 
+/// How many buffered records are printed between two looks for a signal, which cost more than a record.
+const RECORDS_BETWEEN_SIGNALS: u32 = 1024;
+
 /// Where the records come from.
 pub(super) trait Source {
     /// Whether an error of the consumer fails the tool. Kafka's tools report it and exit with 0.
     const FAILS_ON_ERRORS: bool = false;
 
     /// Whether a fetched record is buffered, so that `next` need not wait.
-    fn has_received(&self) -> bool;
+    fn has_received(&mut self) -> bool;
 
     /// The next of at most `wanted` more records, with its delivery count if it has one; `None` after the deadline.
     async fn next(
@@ -93,18 +96,26 @@ impl Printer<'_> {
             Ok(signals) => signals,
             Err(error) => return End::Failed(error),
         };
+        let (mut line, mut until_signals) = (Vec::new(), 0);
         while let wanted @ 1.. = self.options.still_wanted(*count) {
+            let has_received = source.has_received();
             // Flush the output before waiting for more records.
-            if !source.has_received()
-                && let Err(error) = flush(source, out)
-            {
+            if !has_received && let Err(error) = flush(source, out) {
                 return End::OutputGone(error);
             }
             let deadline = self.options.timeout().map(|rest| Instant::now() + rest);
-            let next = tokio::select! {
-                biased;
-                code = signals.next() => return End::Failed(Exit(code).into()),
-                next = source.next(wanted, deadline) => next,
+            let next = if has_received && until_signals > 0 {
+                until_signals -= 1;
+                source.next(wanted, deadline).await
+            } else {
+                until_signals = RECORDS_BETWEEN_SIGNALS;
+                // The runtime learns of a signal only when it gets a turn.
+                tokio::task::yield_now().await;
+                tokio::select! {
+                    biased;
+                    code = signals.next() => return End::Failed(Exit(code).into()),
+                    next = source.next(wanted, deadline) => next,
+                }
             };
             let (mut received, deliveries) = match next {
                 Ok(Some(next)) => next,
@@ -125,17 +136,22 @@ impl Printer<'_> {
                 Err(error) => return End::Failed(error),
             };
             *count += 1;
-            let written = self.formatter.write(&received, deliveries, decodings, out);
-            match (written.map_err(Error::downcast::<io::Error>), self.on_error) {
-                (Ok(()), _) => source.on_handled(true),
-                (Err(Ok(error)), _) => return End::OutputGone(error),
-                (Err(Err(error)), Some(doing)) => {
+            line.clear();
+            let formatted = self
+                .formatter
+                .write(&received, deliveries, decodings, &mut line);
+            match (formatted, self.on_error) {
+                (Ok(()), _) => match out.write_all(&line) {
+                    Ok(()) => source.on_handled(true),
+                    Err(error) => return End::OutputGone(error),
+                },
+                (Err(error), Some(doing)) => {
                     warn(&format!(
                         "Error processing message, {doing} this message: {error}"
                     ));
                     source.on_handled(false);
                 }
-                (Err(Err(error)), None) => return End::Failed(error),
+                (Err(error), None) => return End::Failed(error),
             }
         }
         End::Done

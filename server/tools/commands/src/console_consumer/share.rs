@@ -107,7 +107,7 @@ struct Reader {
 }
 
 impl Source for Reader {
-    fn has_received(&self) -> bool {
+    fn has_received(&mut self) -> bool {
         self.consumer.has_received()
     }
 

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
@@ -311,11 +312,10 @@ impl ShareConsumer {
             self.refusal.get_or_insert_with(|| error.clone());
         }
         let (bytes, acquired) = found.fetched?;
-        let name = TopicPartition::new(self.topic.as_str(), partition.1);
+        let name = Arc::new(TopicPartition::new(self.topic.as_str(), partition.1));
         // The leader has left aborted transactions out, if the group's isolation level says so.
-        let (records, _) = records::read(&bytes, 0, &[]).map_err(|error| {
-            KafkaError::of_client("CorruptRecordException", format!("{name}: {error}"))
-        })?;
+        let records = records::read(&bytes, 0, &[]).and_then(|(records, _)| records.collect());
+        let records = records.map_err(|error| records::corrupt(&name, &error))?;
         let (own, gaps) = sort_out(records, &acquired);
         let session = self.sessions.entry(leader).or_default();
         for gap in gaps {
@@ -326,7 +326,7 @@ impl ShareConsumer {
             let offset = fetched.record.offset;
             self.deliveries.push_back(Delivery {
                 received: Received {
-                    partition: name.clone(),
+                    partition: Arc::clone(&name),
                     fetched,
                 },
                 count,

@@ -6,16 +6,18 @@ mod offsets;
 mod reset;
 mod tables;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
 use anyhow::Result;
 pub(crate) use arguments::ConsumerGroupsArguments;
-use highwater_cluster_client::admin::Cluster;
+use futures_util::future::join_all;
+use highwater_cluster_client::admin::{Cluster, Committed, KafkaError, TopicPartition};
 use highwater_wire::re2;
 
 use self::arguments::Action;
 use self::groups::wanted;
+pub(crate) use self::offsets::Logs;
 use crate::error::warn;
 use crate::group_admin::position::Position;
 use crate::group_admin::{
@@ -74,26 +76,70 @@ async fn list(
     Ok(())
 }
 
-pub(crate) async fn describe(
-    options: &GroupOptions,
-    cluster: &Cluster,
-    out: &mut dyn Write,
-) -> Result<()> {
-    let mut described = Vec::new();
-    for id in wanted(options, cluster).await? {
-        described.push(groups::describe(cluster, &id).await?);
+async fn describe(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
+    let ids = wanted(options, cluster).await?;
+    let groups = join_all(ids.iter().map(|id| Standing::of(options, cluster, id))).await;
+    let groups = groups.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let logs = Logs::of(options, cluster, &Vec::from_iter(&groups)).await?;
+    groups
+        .iter()
+        .try_for_each(|it| it.print(options, &logs, out))
+}
+
+fn shows_offsets(options: &GroupOptions) -> bool {
+    !options.members && options.state.is_none()
+}
+
+/// What a group's coordinator says of it.
+pub(crate) struct Standing {
+    group: groups::Description,
+    /// Empty unless offsets are shown.
+    committed: BTreeMap<TopicPartition, Committed>,
+}
+
+impl Standing {
+    pub(crate) async fn of(
+        options: &GroupOptions,
+        cluster: &Cluster,
+        id: &str,
+    ) -> Result<Self, KafkaError> {
+        let group = groups::describe(cluster, id).await?;
+        let committed = if shows_offsets(options) {
+            cluster.committed(id).await?
+        } else {
+            BTreeMap::new()
+        };
+        Ok(Standing { group, committed })
     }
-    for group in &described {
+
+    /// Those with a committed offset, and then those that are assigned.
+    fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
+        let assigned = self.group.members.iter().flat_map(|it| &it.assignment);
+        self.committed.keys().chain(assigned)
+    }
+
+    /// Those with a committed offset.
+    fn topics(&self) -> BTreeSet<&str> {
+        self.committed.keys().map(|it| &*it.topic).collect()
+    }
+
+    pub(crate) fn print(
+        &self,
+        options: &GroupOptions,
+        logs: &Logs,
+        out: &mut dyn Write,
+    ) -> Result<()> {
+        let group = &self.group;
+        let exists = announce(group, out)?;
         if options.members {
-            announce(group, out)?;
             write!(out, "{}", tables::members(group, options.verbose))?;
         } else if options.state.is_some() {
-            if announce(group, out)? {
+            if exists {
                 write!(out, "{}", tables::state(group, options.verbose))?;
             }
         } else {
-            let rows = offsets::rows(cluster, group, options.style).await?;
-            if announce(group, out)? && !rows.is_empty() {
+            let rows = logs.rows(self);
+            if exists && !rows.is_empty() {
                 write!(out, "{}", tables::offsets(&rows, options.verbose))?;
             }
             if options.style == Style::Short {
@@ -101,8 +147,8 @@ pub(crate) async fn describe(
                 offsets::explain(&group.id, &rows);
             }
         }
+        Ok(())
     }
-    Ok(())
 }
 
 pub(crate) async fn position(cluster: &Cluster, id: &str) -> Result<Position> {
@@ -140,10 +186,10 @@ fn announce(group: &groups::Description, out: &mut dyn Write) -> Result<bool> {
 }
 
 async fn delete(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
-    let mut results = Vec::new();
-    for id in wanted(options, cluster).await? {
+    let delete = async |id: String| {
         let result = group_admin::delete(cluster, "deleteConsumerGroups", &id).await;
-        results.push((id, result));
-    }
+        (id, result)
+    };
+    let results = join_all(wanted(options, cluster).await?.into_iter().map(delete)).await;
     report_deletions(KIND, &results, "", out)
 }

@@ -8,34 +8,66 @@ use highwater_cluster_client::admin::{
 
 use super::groups::Description;
 use super::tables::Row;
+use super::{Standing, shows_offsets};
 use crate::error::warn;
-use crate::group_admin::Offsets;
 use crate::group_admin::position::whole_topics;
 use crate::group_admin::tables::{MISSING, assignment};
+use crate::group_admin::{GroupOptions, Offsets};
 use crate::printable::cell;
 use crate::short_forms::Style;
 
-/// One row for each partition of a group: first the assigned partitions, then the unassigned ones. Kafka's tool shows no
-/// lag for a partition without a committed offset, and no row unless the partition is assigned.
-pub(super) async fn rows(
-    cluster: &Cluster,
-    group: &Description,
-    style: Style,
-) -> Result<Vec<Row>, KafkaError> {
-    let committed = cluster.committed(&group.id).await?;
-    let assigned = group.members.iter().flat_map(|member| &member.assignment);
-    let mut all: BTreeSet<_> = committed.keys().chain(assigned).cloned().collect();
-    if style == Style::Short {
-        all.extend(whole_topics(cluster, committed.keys().map(|it| &*it.topic)).await?);
+/// The first and the end offsets of the partitions that some groups read.
+#[derive(Default)]
+pub(crate) struct Logs {
+    /// All partitions of the topics in which the groups have offsets. Kafka's tool asks for neither these nor `starts`.
+    whole_topics: BTreeSet<TopicPartition>,
+    starts: Offsets,
+    ends: Offsets,
+}
+
+impl Logs {
+    /// Asks once for all `groups`, and not at all unless `options` show offsets.
+    pub(crate) async fn of(
+        options: &GroupOptions,
+        cluster: &Cluster,
+        groups: &[&Standing],
+    ) -> Result<Self, KafkaError> {
+        let mut logs = Logs::default();
+        if groups.is_empty() || !shows_offsets(options) {
+            return Ok(logs);
+        }
+        let mut all = BTreeSet::new();
+        all.extend(groups.iter().flat_map(|it| it.partitions()).cloned());
+        if options.style == Style::Short {
+            let topics = groups.iter().flat_map(|it| it.topics());
+            logs.whole_topics = whole_topics(cluster, topics).await?;
+            all.extend(logs.whole_topics.iter().cloned());
+        }
+        // A partition without a leader has no known end, so its row has none.
+        let led = &all - &cluster.without_leader(&all).await?;
+        if options.style == Style::Short {
+            logs.starts = known_offsets(cluster, led.clone(), EARLIEST).await?;
+        }
+        logs.ends = known_offsets(cluster, led, LATEST).await?;
+        Ok(logs)
     }
-    // A partition without a leader has no known end, so its row has none.
-    let led = &all - &cluster.without_leader(&all).await?;
-    let starts = match style {
-        Style::Kafka => Offsets::new(),
-        Style::Short => known_offsets(cluster, led.clone(), EARLIEST).await?,
-    };
-    let ends = known_offsets(cluster, led, LATEST).await?;
-    Ok(arrange(group, &all, &committed, &starts, &ends))
+
+    /// One row for each partition of a group: first the assigned partitions, then the unassigned ones. Kafka's tool
+    /// shows no lag for a partition without a committed offset, and no row unless the partition is assigned.
+    pub(super) fn rows(&self, standing: &Standing) -> Vec<Row> {
+        let mut all = BTreeSet::from_iter(standing.partitions().cloned());
+        for topic in standing.topics() {
+            let range = TopicPartition::new(topic, 0)..=TopicPartition::new(topic, i32::MAX);
+            all.extend(self.whole_topics.range(range).cloned());
+        }
+        arrange(
+            &standing.group,
+            &all,
+            &standing.committed,
+            &self.starts,
+            &self.ends,
+        )
+    }
 }
 
 async fn known_offsets(

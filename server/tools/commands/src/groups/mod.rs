@@ -1,5 +1,6 @@
 //! `groups`: the groups of all types, as `kafka-groups.sh` (KIP-1043), and the short commands for them.
 
+mod describe;
 mod kind;
 pub(crate) mod reset;
 pub(crate) mod short;
@@ -8,6 +9,7 @@ use std::io::Write;
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
+use futures_util::future::try_join_all;
 use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 use kafka_protocol::messages::ListGroupsRequest;
@@ -176,14 +178,12 @@ async fn list_available(
             Some(nodes) => nodes,
             None => cluster.nodes().await?,
         };
-        let mut groups = Vec::new();
-        for node in nodes {
+        let listed = try_join_all(nodes.into_iter().map(async |node| {
             let client = cluster.client(node.id).await?;
             let (_, response) = client.call_within(0..=5, request).await?;
-            KafkaError::check(response.error_code, None)?;
-            groups.extend(response.groups);
-        }
-        Ok(groups)
+            KafkaError::check(response.error_code, None).map(|()| response.groups)
+        }));
+        Ok(listed.await?.concat())
     });
     let mut groups = listed.await?;
     // Two brokers may list a group while its coordinator moves.

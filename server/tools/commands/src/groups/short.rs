@@ -5,16 +5,17 @@ use std::io::Write;
 
 use anyhow::{Context as _, Result};
 use clap::Args;
+use futures_util::future::join_all;
 use indexmap::IndexSet;
 use kafka_protocol::ResponseError;
 
+use super::describe::describe;
 use super::kind::{Kind, kind_of, kinds, not_listed};
 use super::{Filter, HAS_MEMBERS, print_list, report_unlisted};
-use crate::error::{reason, warn, warn_and_fail};
+use crate::error::warn;
 use crate::group_admin::{self, GroupOptions};
 use crate::printable::{Printable, cell};
 use crate::short_forms::{Changes, Connection, ShortCommand, Style, Unused};
-use crate::{consumer_groups, share_groups, streams_groups};
 
 #[derive(Debug, Args)]
 pub(crate) struct List {
@@ -106,33 +107,16 @@ impl ShortCommand for Describe {
         if wanted.is_empty() {
             warn("There are no groups that you have permission to describe.");
         }
-        for (kind, id) in wanted {
-            let options = GroupOptions {
-                style: Style::Short,
-                group: vec![id.clone()],
-                members: self.members,
-                state: self.state.then(String::new),
-                offsets: self.offsets,
-                verbose: self.verbose,
-                ..GroupOptions::default()
-            };
-            let described = match kind {
-                Kind::Consumer | Kind::Other => {
-                    consumer_groups::describe(&options, &cluster, out).await
-                }
-                Kind::Share => share_groups::describe(&options, &cluster, out).await,
-                Kind::Streams => streams_groups::describe(&options, false, &cluster, out).await,
-            };
-            out.flush()?;
-            if let Err(error) = described {
-                warn_and_fail(&format!(
-                    "Cannot describe group {}: {}",
-                    cell(id),
-                    reason(error)?
-                ));
-            }
-        }
-        Ok(())
+        let options = |group| GroupOptions {
+            style: Style::Short,
+            group,
+            members: self.members,
+            state: self.state.then(String::new),
+            offsets: self.offsets,
+            verbose: self.verbose,
+            ..GroupOptions::default()
+        };
+        describe(wanted, options, &cluster, out).await
     }
 }
 
@@ -158,9 +142,13 @@ impl ShortCommand for Delete {
         let cluster = self.connection.cluster().await?;
         let kinds = kinds(&cluster).await?;
         let mut changes = Changes::default();
-        for id in IndexSet::<_>::from_iter(self.operands.iter().chain(&self.group)) {
+        let ids = IndexSet::<_>::from_iter(self.operands.iter().chain(&self.group));
+        let deletions = ids
+            .iter()
+            .map(|id| group_admin::delete(&cluster, "deleteGroups", id));
+        for (&id, deleted) in ids.iter().zip(join_all(deletions).await) {
             let name = cell(id);
-            let Err(error) = group_admin::delete(&cluster, "deleteGroups", id).await else {
+            let Err(error) = deleted else {
                 changes.made(format!("Deleted group {name}."));
                 if kinds.get(id) == Some(&Kind::Streams) {
                     warn(&format!(

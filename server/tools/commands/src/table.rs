@@ -75,6 +75,15 @@ pub(crate) fn widest<'a>(least: usize, cells: impl IntoIterator<Item = &'a Strin
     widths.fold(least, usize::max)
 }
 
+/// Formats a size in the largest unit in which it is at least 1.
+pub(crate) fn size(bytes: u64) -> String {
+    let units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];
+    match units.into_iter().find(|(_, bits)| bytes >> bits > 0) {
+        Some((unit, bits)) => format!("{:.1} {unit}", bytes as f64 / (1_u64 << bits) as f64),
+        None => format!("{bytes} B"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

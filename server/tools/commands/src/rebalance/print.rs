@@ -8,6 +8,7 @@ use super::plan::{Broker, BrokerState};
 use super::survey::Survey;
 use crate::lists::joined;
 use crate::table::Table;
+use crate::table::size;
 
 /// The replicas, leaders and bytes on one broker.
 #[derive(Debug, Clone, Copy, Default)]
@@ -175,13 +176,4 @@ fn print_table<Row>(table: &Table<'_, Row>, out: &mut dyn Write) -> io::Result<(
         writeln!(out, "{}", line.trim_end())?;
     }
     writeln!(out)
-}
-
-/// Formats a size in the largest unit in which it is at least 1.
-pub(super) fn size(bytes: u64) -> String {
-    let units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];
-    match units.into_iter().find(|(_, bits)| bytes >> bits > 0) {
-        Some((unit, bits)) => format!("{:.1} {unit}", bytes as f64 / (1_u64 << bits) as f64),
-        None => format!("{bytes} B"),
-    }
 }

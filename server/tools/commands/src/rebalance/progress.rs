@@ -7,8 +7,8 @@ use anyhow::{Error, Result, anyhow};
 use tokio::time::Instant;
 
 use super::Move;
-use super::print::size;
 use crate::lists::joined;
+use crate::table::size;
 
 const BAR_WIDTH: u64 = 20;
 /// The longest interval between plain progress lines. A line is also printed whenever a partition has moved.

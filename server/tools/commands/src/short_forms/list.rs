@@ -26,6 +26,7 @@ pub const SHORT_FORMS: &[ShortForm] = &[
             "highwater consume orders -e --json > saved.jsonl",
             r"highwater consume orders -o -5 -f '%p %o %k: %s\n'",
             "highwater consume orders --since 1h --filter 'total > 100'",
+            "highwater consume orders --since 2026-01-31T14:00 --until 2026-01-31T15:00",
         ],
     ),
     ShortForm::of::<doctor::DoctorArguments>(
@@ -45,7 +46,7 @@ pub const SHORT_FORMS: &[ShortForm] = &[
     ShortForm::of::<topics::short::List>(
         "topics list",
         "List the topics",
-        &["highwater topics list"],
+        &["highwater topics list", "highwater topics list --sizes"],
     ),
     ShortForm::of::<topics::short::Create>(
         "topics create",

@@ -43,6 +43,10 @@ pub struct TopicsArguments {
     #[arg(long, value_name = "TOPIC")]
     pub(super) topic: Option<String>,
 
+    /// Only `topics list` has this option.
+    #[arg(skip)]
+    pub(super) sizes: bool,
+
     /// Id of the topic to describe
     #[arg(long, value_name = "ID")]
     pub(super) topic_id: Option<String>,

@@ -8,6 +8,7 @@ mod print;
 mod reassignments;
 mod selection;
 pub(crate) mod short;
+mod sizes;
 
 use std::io::Write;
 
@@ -70,6 +71,9 @@ async fn act(
 
 async fn list(arguments: &TopicsArguments, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     let topics = chosen(arguments, cluster).await?;
+    if arguments.sizes {
+        return sizes::print(&topics, cluster, out).await;
+    }
     let names: Vec<_> = topics.into_iter().map(|topic| topic.name).collect();
     Ok(writeln!(out, "{}", names.join("\n"))?)
 }

@@ -38,6 +38,10 @@ pub(crate) struct List {
     #[arg(long)]
     exclude_internal: bool,
 
+    /// Show how much disk space each topic takes, largest first
+    #[arg(long)]
+    sizes: bool,
+
     #[command(flatten)]
     connection: Connection,
 }
@@ -49,6 +53,7 @@ impl ShortCommand for List {
         let arguments = TopicsArguments {
             topic: self.topic.name(),
             exclude_internal: self.exclude_internal,
+            sizes: self.sizes,
             ..TopicsArguments::default()
         };
         run(Action::List, arguments, &self.connection, out).await

@@ -125,8 +125,9 @@ impl Accumulator {
         }
     }
 
-    pub(super) fn set_batch_size(&mut self, bytes: usize) {
-        self.batch_size = bytes;
+    /// Takes over a changed `batch.size` and `buffer.memory`.
+    pub(super) fn resize(&mut self, config: &ProducerConfig) {
+        (self.batch_size, self.buffer_memory) = (config.batch_size, config.buffer_memory);
     }
 
     /// Takes the leader of each partition. The other methods may be called only for these partitions, whose number

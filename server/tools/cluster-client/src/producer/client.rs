@@ -121,11 +121,24 @@ impl Producer {
         self.leaders.len() as u32
     }
 
+    /// Lowers `buffer.memory` to what the requests in flight and a batch for each partition can use. An input that is
+    /// faster than the brokers would fill any more, and gain nothing.
+    pub fn shrink_buffer(&mut self) {
+        const BYTES_PER_PARTITION: usize = 16 << 10;
+        let requests = self
+            .config
+            .max_request_size
+            .saturating_mul(self.config.max_in_flight.saturating_add(3));
+        let useful = requests.saturating_add(self.leaders.len() * BYTES_PER_PARTITION);
+        self.config.buffer_memory = self.config.buffer_memory.min(useful);
+        self.accumulator.resize(&self.config);
+    }
+
     /// Sets `batch.size` to at most `bytes`, such that a request holds one batch and the buffer two.
     pub fn resize_batches(&mut self, bytes: usize) {
         let most = (self.config.buffer_memory / 2).min(self.config.max_request_size);
         self.config.batch_size = bytes.min(most).max(1);
-        self.accumulator.set_batch_size(self.config.batch_size);
+        self.accumulator.resize(&self.config);
         self.partitioner = Partitioner::new(self.config.partitioning, self.config.batch_size);
     }
 

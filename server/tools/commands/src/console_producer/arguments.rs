@@ -185,9 +185,9 @@ impl ConsoleProducerArguments {
             Some(value) => properties.set(key, &value),
             // The producer's own defaults carry a long load through a failover.
             None if mode == Mode::Json => {}
-            // Large batches need more time on a slow link.
+            // The sizes are fitted to the topic, and large batches need more time on a slow link.
             None if mode == Mode::LargeFile
-                && matches!(key, "batch.size" | "request.timeout.ms") => {}
+                && matches!(key, "batch.size" | "buffer.memory" | "request.timeout.ms") => {}
             None => properties.set_default(key, default),
         };
         for (key, given, default) in numbers {

@@ -120,8 +120,14 @@ impl Work {
         Ok(())
     }
 
-    /// Fits the size of batches to the topic, unless asking for its limit would be denied.
-    pub(super) async fn enlarge_batches(&self, producer: &mut Producer) -> Result<()> {
+    /// Fits the buffer to the topic, and the size of batches too, unless asking for its limit would be denied.
+    pub(super) async fn fit_to_topic(&self, producer: &mut Producer) -> Result<()> {
+        if ["buffer.memory", "batch.size"]
+            .iter()
+            .all(|key| self.properties.get(key).is_none())
+        {
+            producer.shrink_buffer();
+        }
         let topic = &self.arguments.topic;
         if !lacks(producer.cluster(), topic, DESCRIBE_CONFIGS).await
             && let Some(configs) = configs(producer, topic).await?

@@ -37,7 +37,7 @@ fn no_tool_commits_what_it_could_not_write() {
     for partition in 0..2 {
         broker.run_with(
             &format!("produce t -p {partition}"),
-            &b"0123456789\n".repeat(1000),
+            &[&[b'x'; 99][..], b"\n"].concat().repeat(1000),
         );
     }
     let run = |line: &str| broker.short_command(line).run_to_end();
@@ -68,11 +68,11 @@ fn no_tool_commits_what_it_could_not_write() {
             "{line}"
         );
         let again = run(&format!("{line} --max-messages 2000 --timeout-ms 30000"));
-        assert_eq!(again.stdout.len(), 22_000, "{line}");
+        assert_eq!(again.stdout.len(), 200_000, "{line}");
     }
     let unprintable = "--value-deserializer org.apache.kafka.common.serialization.LongDeserializer";
     broker.assert_says(&format!("consume t -g f {unprintable}"), "", 1, &[]);
-    assert_eq!(broker.run("consume t -e -g f").len(), 22_000);
+    assert_eq!(broker.run("consume t -e -g f").len(), 200_000);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn consume_names_a_missing_topic_and_waits_without_creating_it() {
         "produce odrers",
         "a",
         0,
-        &["not found", "Did you mean orders?"],
+        &["odrers does not exist", "Did you mean orders?"],
     );
     for mut child in children {
         assert_eq!(child.line(), "a\n");
@@ -101,6 +101,48 @@ fn consume_names_a_missing_topic_and_waits_without_creating_it() {
         0,
         &["`)` is missing", "none of the 1"],
     );
+}
+
+#[test]
+fn produce_says_at_once_that_its_topic_does_not_exist_and_waits_for_it() {
+    let broker = Broker::start("--override auto.create.topics.enable=false");
+    let mut command = broker.short_command("produce late --max-block-ms 600000");
+    let mut producer = Running::spawn(command.stdin(std::process::Stdio::piped()));
+    producer.take_stdin().write_all(b"a\n").unwrap();
+    producer.until_logged("The topic late does not exist; waiting up to 10 min");
+    broker.run("topics create late");
+    assert!(producer.wait().0.success());
+    assert_eq!(broker.run("consume late -e"), "a\n");
+}
+
+#[test]
+fn until_ends_each_partition_before_a_time() {
+    let broker = Broker::start("--topic t:2");
+    let saved = String::from_iter((0..6).map(|hour| {
+        let timestamp = 1_769_860_800_000_i64 + hour * 3_600_000;
+        format!(
+            "{}\n",
+            json!({"partition": hour % 2, "timestamp": timestamp, "value": hour.to_string()})
+        )
+    }));
+    broker.run("configs --alter --topic t --add-config retention.ms=-1");
+    broker.run_with("produce t --json --as records", saved.as_bytes());
+    let read = |options: &str| {
+        let mut values = broker
+            .run(&format!("consume t -f %s {options}"))
+            .into_bytes();
+        values.sort_unstable();
+        String::from_utf8(values).unwrap()
+    };
+    assert_eq!(
+        read("--since 2026-01-31T13:00 --until 2026-01-31T16:00"),
+        "123"
+    );
+    assert_eq!(read("--last 2 --until 2026-01-31T16:00"), "23");
+    assert_eq!(read("-g g --until 2026-01-31T14:00"), "01");
+    assert_eq!(read("-g g --until 2999-01-01"), "2345");
+    broker.assert_fails("consume t --since 1h --until 2h", "must be later");
+    broker.assert_fails("consume t -o e@1h --until 2h", "cannot be used together");
 }
 
 #[test]

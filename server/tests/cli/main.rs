@@ -44,6 +44,7 @@ mod replicas;
 mod running;
 mod schema_files;
 mod scripts;
+mod secure_node;
 mod security_flags;
 mod share_groups;
 mod short_forms;
@@ -58,5 +59,6 @@ mod stored_nodes;
 mod support;
 mod test_cluster;
 mod text_files;
+mod wide_topics;
 
 use support::{child, client, node};

@@ -64,6 +64,10 @@ impl Form {
     /// The number of leading bytes that pass into the normal form as one piece. A search spends most of its time here.
     fn plain_bytes(self, raw: &[u8]) -> usize {
         const CHUNK: usize = 16;
+        // Most records end here: the first form that is tried changes nothing in ASCII.
+        if !self.undoes_escapes && !self.drops_blanks && raw.is_ascii() {
+            return raw.len();
+        }
         let is_special = |byte: &u8| {
             (self.ignores_case & !byte.is_ascii())
                 | (self.undoes_escapes & (*byte == b'\\'))

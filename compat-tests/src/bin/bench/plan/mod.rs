@@ -1,6 +1,7 @@
 //! The workloads by name, and their goals.
 
 mod applications;
+mod tools;
 mod waits;
 
 use std::time::Duration;
@@ -60,6 +61,7 @@ pub(crate) fn all() -> Vec<Workload> {
         growth(),
         distances(),
         vec![many_schemas()],
+        tools::all(),
         waits::all(),
         without_goals(),
     ];

@@ -16,4 +16,5 @@ pub(crate) mod restarts;
 pub(crate) mod schema_registry;
 pub(crate) mod share;
 pub(crate) mod size;
+pub(crate) mod tools;
 pub(crate) mod transactions;

@@ -1,4 +1,4 @@
-//! The three nodes of docs/security.md, with its settings on this machine's ports.
+//! The three nodes of examples/secure-node.properties, with the client of docs/security.md, on this machine's ports.
 
 use std::fs;
 use std::path::Path;
@@ -10,6 +10,8 @@ use compat_tests::process::{ManagedProcess, eventually, free_port};
 
 use crate::secure_broker::SECRET;
 use crate::support::LIMIT;
+
+const NODE: &str = include_str!("../../../examples/secure-node.properties");
 
 /// The first block of properties behind `heading`.
 fn example(heading: &str) -> String {
@@ -51,6 +53,7 @@ fn its_topics_get_three_replicas() {
         let own = |line: &str| match line.split_once('=') {
             Some(("node.id", _)) => format!("node.id={id}\n"),
             Some(("log.dirs", _)) => format!("log.dirs=data-{id}\n"),
+            Some(("http.listeners", _)) => "http.listeners=127.0.0.1:0\n".to_owned(),
             Some(("listeners", _)) => {
                 line.replace("://", &format!("://kafka{id}.example.org")) + "\n"
             }
@@ -59,7 +62,7 @@ fn its_topics_get_three_replicas() {
             }
             _ => format!("{line}\n"),
         };
-        let mut settings: String = example("## Secure a cluster").lines().map(own).collect();
+        let mut settings: String = NODE.lines().map(own).collect();
         for (node, ports) in (1..).zip(ports) {
             for (documented, port) in ports {
                 let address = format!("kafka{node}.example.org:{documented}");

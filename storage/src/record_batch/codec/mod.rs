@@ -372,6 +372,9 @@ impl Deflater {
 }
 
 pub(crate) fn compress(codec: CompressionCodec, records: &[u8]) -> Result<Vec<u8>, BatchError> {
+    if codec.compression == Compression::Zstd && codec.level.is_none() {
+        return zstd::compress(records).map_err(|error| failure(codec.compression, &error));
+    }
     let mut deflater = Deflater::new(codec)?;
     deflater.write(records)?;
     deflater.finish()

@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 
 use zstd::stream::write;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
-use zstd::zstd_safe::{self, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective};
+use zstd::zstd_safe::{self, CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective};
 
 use super::{CompressionCodec, Encoder, MAX_WINDOW_BYTES};
 
@@ -30,6 +30,8 @@ const MAX_IDLE_CONTEXT_BYTES: usize = 3 << 20;
 thread_local! {
     /// A context takes longer to make than a small payload to inflate.
     static IDLE_CONTEXT: Cell<Option<DCtx<'static>>> = const { Cell::new(None) };
+    /// The same holds for compressing.
+    static IDLE_COMPRESSOR: Cell<Option<CCtx<'static>>> = const { Cell::new(None) };
 }
 
 /// What the headers of a frame and of its blocks show (RFC 8878).
@@ -196,6 +198,22 @@ impl Drop for ZstdReader<'_> {
             IDLE_CONTEXT.set(Some(context));
         }
     }
+}
+
+/// Writes one frame at the default level, with this thread's idle context if there is one. The library knows the size
+/// here, and clears only tables that fit it.
+pub(super) fn compress(records: &[u8]) -> io::Result<Vec<u8>> {
+    let context = IDLE_COMPRESSOR.take().or_else(CCtx::try_create);
+    let mut context = context.ok_or(io::ErrorKind::OutOfMemory)?;
+    let mut payload = Vec::with_capacity(zstd_safe::compress_bound(records.len()));
+    context
+        .compress(&mut payload, records, CompressionCodec::ZSTD_DEFAULT_LEVEL)
+        .map_err(error_of)?;
+    if context.sizeof() <= MAX_IDLE_CONTEXT_BYTES {
+        IDLE_COMPRESSOR.set(Some(context));
+    }
+    payload.shrink_to_fit();
+    Ok(payload)
 }
 
 /// Writes one frame.

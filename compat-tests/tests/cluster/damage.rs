@@ -94,6 +94,10 @@ fn a_batch_without_a_sound_copy_stops_readers_until_it_is_given_up() {
             let mut connection = cluster.connect(leader).unwrap();
             let errors = [3, 4, 5].map(|offset| fetch(&mut connection, topic, offset).error_code);
             assert_eq!(errors, [code::NONE, code::CORRUPT_MESSAGE, code::NONE]);
+            let (status, text) = run(cluster, "consume", &[topic, "-e"]);
+            let stopped = format!("offset 4 of {topic}-0 is damaged");
+            assert!(status == 1 && text.contains(&stopped), "{text}");
+            assert!(text.contains(&prices()[3]), "{text}");
             let (_, text) = run(cluster, "doctor", &[]);
             let words = Vec::from_iter(text.split_whitespace()).join(" ");
             for part in [

@@ -411,6 +411,14 @@ impl Consumer {
                         position.leader = None;
                     }
                 }
+                // It is retriable for a producer, but a reader would get the same answer again.
+                Err(error) if error.is(ResponseError::CorruptMessage) => {
+                    let text = format!(
+                        "The batch at offset {} of {} is damaged on the broker. `highwater doctor` names the remedy.",
+                        found.offset, found.partition
+                    );
+                    return Err(KafkaError::with_text(ResponseError::CorruptMessage, &text));
+                }
                 Err(error) if error.is_retriable => position.leader = None,
                 Err(error) => return Err(error.about_topic(&found.partition.topic)),
             }

@@ -67,13 +67,13 @@ const SECURED_BROKER: &str = "
 const AS_ADMIN: &str =
     "--bootstrap-server 127.0.0.1:9092 --command-config secured/client.properties";
 
-/// The file that the page of security shows, for three hosts on loopback. Nodes 2 and 3 run already.
+/// The file that the page of security links to, for three hosts on loopback. Nodes 2 and 3 run already.
 const SECURED_CLUSTER: &str = r#"
     ^C
     highwater certs three $(for n in 1 2 3; do echo --host kafka$n.example.org,127.0.0.$n; done)
-    sed -n '/^## Secure a cluster/,/^super.users/p' "$DOCS/security.md" | sed -E '1,/^```/d; s|certs/|three/|
+    sed -E 's|certs/|three/|; s/:964[4]/:9644/
       s/kafka(.)\.example\.org:/127.0.0.\1:/g; s/:909[2]/:9092/g; s/:909[3]/:9093/g; s/:909[4]/:9094/g
-      s|://:|://127.0.0.1:|g; s/^log.dirs=.*/log.dirs=node1/' >server.properties
+      s|://:|://127.0.0.1:|g; s/^log.dirs=.*/log.dirs=node1/' "$DOCS/../examples/secure-node.properties" >server.properties
     echo 'SCRAM-SHA-256=[name=admin,password=secret]' >first-users
     ID=$(highwater storage random-uuid)
     for n in 2 3; do \

@@ -61,7 +61,7 @@ impl LeaderState {
         let isr = self.isr.committed();
         if fetch.fetch_offset < log.high_watermark
             && isr.contains(&replica)
-            && isr.len() > self.effective_min_isr()
+            && can_do_without_follower(isr.len() - 1, self.effective_min_isr())
         {
             return Ok(self.shrink_isr(|_, broker| broker == replica, log, moment));
         }

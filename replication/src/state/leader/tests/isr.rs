@@ -361,8 +361,8 @@ fn a_follower_that_cannot_append_leaves_at_once_and_stays_out() {
 
 #[test]
 fn a_member_that_copies_its_log_anew_leaves_at_once_unless_it_is_needed() {
-    for (min_isr, leaving) in [(2, &[B3][..]), (3, &[])] {
-        let mut leading = Leading::new(ALL, min_isr, offsets(10, 10));
+    for (isr, min_isr, leaving) in [(ALL, 2, &[B3][..]), (ALL, 3, &[]), (&[B1, B3], 1, &[])] {
+        let mut leading = Leading::new(isr, min_isr, offsets(10, 10));
         leading.fetch(B3, 10);
         assert_eq!(leading.state.isr().leaving(), []);
         leading.fetch(B3, 0);

@@ -149,6 +149,7 @@ impl Segment {
 
     /// A map for going through the published bytes from `start` to `end` once.
     pub(super) fn map_for_walk(&self, start: u32, end: u32) -> Result<Arc<FileMap>, StorageError> {
+        self.recently_checked.clear();
         let range = start as usize..end as usize;
         // This fails for a retired segment, which has only the shared map left.
         if range.len() > LONG_BYTES

@@ -49,13 +49,11 @@ impl Attention {
 }
 
 fn is_group_description(api_key: i16) -> bool {
-    /// kafka-protocol lacks it.
-    const STREAMS_GROUP_DESCRIBE: i16 = 89;
     [
         ApiKey::DescribeGroups as i16,
         ApiKey::ConsumerGroupDescribe as i16,
         ApiKey::ShareGroupDescribe as i16,
-        STREAMS_GROUP_DESCRIBE,
+        ApiKey::StreamsGroupDescribe as i16,
     ]
     .contains(&api_key)
 }

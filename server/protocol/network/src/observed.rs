@@ -249,8 +249,6 @@ impl RequestContext {
 
 /// Whether clients send this request to a leader or a coordinator, and never to any broker at hand.
 fn is_sent_to_advertised_address(api_key: i16) -> bool {
-    /// kafka-protocol lacks it.
-    const STREAMS_GROUP_HEARTBEAT: i16 = 88;
     const APIS: &[ApiKey] = &[
         ApiKey::Produce,
         ApiKey::Fetch,
@@ -263,6 +261,7 @@ fn is_sent_to_advertised_address(api_key: i16) -> bool {
         ApiKey::TxnOffsetCommit,
         ApiKey::ConsumerGroupHeartbeat,
         ApiKey::ShareGroupHeartbeat,
+        ApiKey::StreamsGroupHeartbeat,
         ApiKey::ShareFetch,
         ApiKey::EndTxn,
         ApiKey::DescribeGroups,
@@ -271,5 +270,5 @@ fn is_sent_to_advertised_address(api_key: i16) -> bool {
         ApiKey::DescribeTransactions,
         ApiKey::DescribeProducers,
     ];
-    api_key == STREAMS_GROUP_HEARTBEAT || APIS.iter().any(|api| *api as i16 == api_key)
+    APIS.iter().any(|api| *api as i16 == api_key)
 }

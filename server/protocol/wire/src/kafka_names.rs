@@ -2,31 +2,6 @@
 
 use kafka_protocol::ResponseError;
 
-/// The errors that kafka-protocol lacks: code, name and sentence.
-const NEWER_ERRORS: [(i16, &str, &str); 3] = [
-    (
-        134,
-        "GROUP_DELETION_FAILED",
-        "DeleteGroups could not complete; see the error message on the per-group result for details.",
-    ),
-    (
-        135,
-        "STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED",
-        "The broker could not process the topology description update; see the error message for details.",
-    ),
-    (
-        136,
-        "CONTROLLER_ID_NOT_REGISTERED",
-        "The given controller ID was not registered.",
-    ),
-];
-
-fn newer_error(code: i16) -> Option<(&'static str, &'static str)> {
-    let (_, name, text) = NEWER_ERRORS.into_iter().find(|error| error.0 == code)?;
-    Some((name, text))
-}
-
-/// Turns a name such as `ListOffsets` into Kafka's constant, `LIST_OFFSETS`.
 /// Turns a name like `ListOffsets` into `LIST_OFFSETS`.
 pub fn constant_name(name: &str) -> String {
     let mut constant = String::new();
@@ -42,7 +17,7 @@ pub fn constant_name(name: &str) -> String {
 /// Kafka's name of an error code, such as `UNKNOWN_TOPIC_OR_PARTITION` for 3; `None` for 0 and for an unknown code.
 pub fn error_name(code: i16) -> Option<String> {
     match ResponseError::try_from_code(code)? {
-        ResponseError::Unknown(_) => newer_error(code).map(|(name, _)| name.to_owned()),
+        ResponseError::Unknown(_) => None,
         error => Some(constant_name(&format!("{error:?}"))),
     }
 }
@@ -55,12 +30,8 @@ pub fn error_label(code: i16) -> String {
     }
 }
 
-/// An error code for a message: kafka-protocol's name for it, Kafka's sentence if it is too new for that crate, or else the
-/// number.
+/// An error code for a message: kafka-protocol's name for it, or else the number.
 pub fn error_text(code: i16) -> String {
-    if let Some((_, text)) = newer_error(code) {
-        return text.to_owned();
-    }
     ResponseError::try_from_code(code).map_or_else(|| code.to_string(), |error| error.to_string())
 }
 

@@ -23,9 +23,8 @@ enum Place {
 
 fn place(api_key: i16) -> Place {
     use ApiKey::*;
-    // Every API that is newer than kafka-protocol has the field first.
     let Ok(api_key) = ApiKey::try_from(api_key) else {
-        return Place::First(0);
+        return Place::Other;
     };
     match api_key {
         Metadata | OffsetCommit | OffsetFetch => Place::First(3),
@@ -72,6 +71,10 @@ fn place(api_key: i16) -> Place {
         | DescribeShareGroupOffsets
         | AlterShareGroupOffsets
         | DeleteShareGroupOffsets
+        | StreamsGroupHeartbeat
+        | StreamsGroupDescribe
+        | StreamsGroupTopologyDescriptionUpdate
+        | UnregisterController
         | RemoveRaftVoter => Place::First(0),
         CreateDelegationToken
         | RenewDelegationToken
@@ -165,30 +168,10 @@ mod tests {
             DescribeClusterRequest DescribeProducersRequest UnregisterBrokerRequest DescribeTransactionsRequest
             ListTransactionsRequest ConsumerGroupHeartbeatRequest ConsumerGroupDescribeRequest
             ListConfigResourcesRequest DescribeTopicPartitionsRequest AddRaftVoterRequest RemoveRaftVoterRequest
-        );
-    }
-
-    #[test]
-    fn the_field_is_found_in_the_apis_that_kafka_protocol_lacks() {
-        macro_rules! check {
-            ($($request:ident)*) => {$({
-                type Request = crate::messages::$request;
-                type Response = <Request as kafka_protocol::protocol::Request>::Response;
-                let mut writer = ResponseWriter::new(7, 1, 0);
-                writer.put(&Response::default(), 0);
-                let mut frame = writer.finish().to_vec();
-                raise(Request::KEY, 0, &mut frame, 1234);
-                let response = Response::decode(&mut &frame[HEADER_BYTES + 1..], 0).unwrap();
-                assert_eq!(response.throttle_time_ms, 1234);
-            })*
-            let newer = Api::all().filter(|api| ApiKey::try_from(api.key()).is_err());
-            assert!(newer.map(Api::key).eq([$(crate::messages::$request::KEY),*]));
-            };
-        }
-        check!(
             StreamsGroupHeartbeatRequest StreamsGroupDescribeRequest StreamsGroupTopologyDescriptionUpdateRequest
             UnregisterControllerRequest
         );
+        assert!(Api::all().all(|api| ApiKey::try_from(api.key()).is_ok()));
     }
 
     #[test]

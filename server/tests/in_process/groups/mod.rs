@@ -26,7 +26,7 @@ use kafka_protocol::messages::offset_fetch_request::{
 };
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::*;
-use kafka_protocol::protocol::{Message, Request, StrBytes};
+use kafka_protocol::protocol::{Request, StrBytes};
 use test_kit::wait::{PATIENCE, eventually, until};
 
 fn start_in(dir: &Path) -> Node {
@@ -38,9 +38,17 @@ fn start_in(dir: &Path) -> Node {
     Node::start_in(dir, &settings)
 }
 
+/// The last version in which a request names its topics, if it has any.
+fn last_by_name<R: Request>() -> i16 {
+    match ApiKey::try_from(R::KEY) {
+        Ok(ApiKey::OffsetCommit | ApiKey::OffsetFetch) => 9,
+        _ => R::VERSIONS.max,
+    }
+}
+
 impl Client {
     fn latest<R: Request>(&mut self, request: &R) -> R::Response {
-        self.call(request, R::VERSIONS.max)
+        self.call(request, last_by_name::<R>())
     }
 
     fn create_topic(&mut self, name: &str) {
@@ -146,7 +154,7 @@ fn at_every_version<R: Request>(
 ) {
     let served = api(ListenerKind::Broker, R::KEY).unwrap();
     assert!(served.min_version <= R::VERSIONS.min && served.max_version >= R::VERSIONS.max);
-    for version in R::VERSIONS.min..=R::VERSIONS.max {
+    for version in R::VERSIONS.min..=last_by_name::<R>() {
         let response = client.call(&request(version), version);
         check(version, response);
     }
@@ -233,7 +241,7 @@ fn every_version_of_every_api_of_offsets_and_groups_is_answered() {
         |version| commit("simple", "", -1, i64::from(version)),
         |_, response| assert_eq!(commit_error(&response), 0),
     );
-    let last = i64::from(OffsetCommitRequest::VERSIONS.max);
+    let last = i64::from(last_by_name::<OffsetCommitRequest>());
     let fetch = |version| {
         if version >= 8 {
             let groups = ["simple", "unknown"].map(|name| {

@@ -245,7 +245,7 @@ async fn a_request_to_this_node_goes_through_its_own_handlers() {
         assert!(!calling.is_finished(), "the node is still starting");
         let own = Arc::new(OwnController { parks });
         fixture.local.open(&own);
-        assert_eq!(calling.await.unwrap().unwrap().error_code, 1);
+        assert_eq!(calling.await.unwrap().unwrap().error_code, 2);
     }
 }
 

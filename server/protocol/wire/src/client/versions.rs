@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::{Message, Request};
 
 use crate::API_KEYS;
@@ -38,9 +38,15 @@ impl ApiVersionRanges {
     }
 }
 
-/// The versions of an API that kafka-protocol can encode.
+/// The versions in which a request can be sent that was made for none in particular. Those about offsets name their
+/// topics, for which later versions take only ids.
 pub(super) fn encodable<R: Request>() -> RangeInclusive<i16> {
-    R::VERSIONS.min..=R::VERSIONS.max
+    let last = match ApiKey::try_from(R::KEY) {
+        Ok(ApiKey::OffsetCommit | ApiKey::OffsetFetch) => 9,
+        Ok(ApiKey::TxnOffsetCommit) => 5,
+        _ => R::VERSIONS.max,
+    };
+    R::VERSIONS.min..=last
 }
 
 /// The version to ask with for the node's versions: the highest, or after a refusal what the node names.

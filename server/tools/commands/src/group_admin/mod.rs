@@ -32,8 +32,6 @@ pub(crate) const GROUP_ERRORS: [ResponseError; 4] = [
     ResponseError::GroupAuthorizationFailed,
     ResponseError::NonEmptyGroup,
 ];
-/// kafka-protocol has no name for this error.
-const GROUP_DELETION_FAILED: i16 = 134;
 
 /// A failure that Kafka's tool reports like an error of the cluster, but without a class.
 #[derive(Debug, thiserror::Error)]
@@ -171,7 +169,7 @@ pub(crate) async fn delete(cluster: &Cluster, call: &str, id: &str) -> Result<()
     let explained = response
         .results
         .iter()
-        .find(|it| it.error_code == GROUP_DELETION_FAILED);
+        .find(|it| it.error_code == ResponseError::GroupDeletionFailed.code());
     KafkaError::check(
         code(&response),
         explained.and_then(|it| it.error_message.as_deref()),

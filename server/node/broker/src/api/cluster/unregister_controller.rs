@@ -9,8 +9,6 @@ use crate::api::metadata_change::submit;
 use crate::api::refusal::{Refusal, refused_with};
 use crate::node::ClusterPart;
 
-const CONTROLLER_ID_NOT_REGISTERED: ResponseError = ResponseError::Unknown(136);
-
 pub(super) async fn handle(
     part: &ClusterPart,
     _: &RequestContext,
@@ -24,7 +22,7 @@ pub(super) async fn handle(
     });
     if !submitted.await? {
         let text = format!("Controller ID {id} is not currently registered.");
-        return Err(Refusal::new(CONTROLLER_ID_NOT_REGISTERED, text));
+        return Err(Refusal::new(ResponseError::ControllerIdNotRegistered, text));
     }
     tracing::info!(id, "unregistered a controller");
     Ok(UnregisterControllerResponse::default())

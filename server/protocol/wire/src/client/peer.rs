@@ -28,6 +28,8 @@ struct Attempts {
     failures: u32,
     /// When the next one may be made.
     not_before: Option<Instant>,
+    /// When and why the last one has failed.
+    failure: Option<(Instant, ClientError)>,
 }
 
 pub struct Client {
@@ -242,15 +244,19 @@ impl Client {
         current.filter(|session| !session.connection.is_closed())
     }
 
-    /// Makes one attempt to connect once the backoff has passed, unless another request has connected meanwhile.
+    /// Makes one attempt to connect once the backoff has passed, unless another request has made one meanwhile.
     ///
     /// An `async fn` would be compiled again in every crate that sends a request, with name lookup, TLS and login, and
     /// would enlarge the future of every request. The box is allocated only when there is no connection.
     fn reconnect(&self) -> BoxFuture<'_, Result<Arc<Session>, ClientError>> {
         Box::pin(async move {
+            let asked = clock::now();
             let mut attempts = self.attempts.lock().await;
             if let Some(session) = self.open_session() {
                 return Ok(session);
+            }
+            if let Some((_, error)) = attempts.failure.as_ref().filter(|(at, _)| *at > asked) {
+                return Err(error.clone());
             }
             if let Some(not_before) = attempts.not_before {
                 sleep_until(not_before).await;
@@ -281,6 +287,7 @@ impl Client {
                         attempts.failures.saturating_add(1)
                     };
                     attempts.not_before = after(attempts.failures);
+                    attempts.failure = Some((clock::now(), error.clone()));
                     Err(error)
                 }
             }

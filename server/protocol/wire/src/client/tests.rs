@@ -87,7 +87,7 @@ async fn requests_go_in_the_highest_version_that_both_know() {
     let (version, fetched) = fetched.unwrap();
     assert_eq!((version, fetched.session_id), (16, 16));
     let heartbeat = client.call(&BrokerHeartbeatRequest::default()).await;
-    assert_eq!(heartbeat.unwrap().error_code, 1, "the last that we know");
+    assert_eq!(heartbeat.unwrap().error_code, 2, "the last that we know");
     let newer = client
         .call_within(17..=17, |_| FetchRequest::default())
         .await;
@@ -341,6 +341,23 @@ async fn attempts_to_connect_back_off() {
         assert!(matches!(failed, Err(ClientError::Connect { .. })));
     }
     assert!(begin.elapsed() >= Duration::from_millis(48), "two rests");
+}
+
+#[tokio::test]
+async fn requests_that_wait_together_share_one_failed_attempt() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let client = client_with(listener.local_addr().unwrap().port(), |_| {});
+    let attempts = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&attempts);
+    tokio::spawn(async move {
+        while let Ok(_closed_at_once) = listener.accept().await {
+            counted.fetch_add(1, Ordering::SeqCst);
+        }
+    });
+    let request = BrokerHeartbeatRequest::default();
+    let calls = futures_util::future::join_all((0..20).map(|_| client.call(&request)));
+    assert!(calls.await.iter().all(Result::is_err));
+    assert_eq!(attempts.load(Ordering::SeqCst), 1);
 }
 
 #[tokio::test]

@@ -139,3 +139,45 @@ fn topics_are_listed_by_size_and_a_broker_that_is_not_counted_is_named() {
         "{output:?}"
     );
 }
+
+#[test]
+fn a_large_file_is_loaded_although_the_topic_cannot_be_described() {
+    let cluster = EmbeddedCluster::start(1).unwrap();
+    cluster.create_topic("t", Some(1), None, &[]).unwrap();
+    cluster
+        .fail_requests(
+            Requests::of("DescribeConfigs"),
+            "INVALID_REQUEST",
+            When::Before,
+        )
+        .unwrap();
+    let lines = ("x".repeat(999) + "\n").repeat(2000);
+    run_with(&cluster, "produce t", &lines);
+    assert_eq!(requests(&cluster, "DescribeConfigs"), 1);
+    assert_eq!(run(&cluster, "consume t -e"), lines);
+}
+
+#[test]
+fn a_reset_of_several_groups_tells_which_have_changed() {
+    let cluster = EmbeddedCluster::start(1).unwrap();
+    run_with(&cluster, "produce t", "one\n");
+    for group in ["a", "b", "c"] {
+        run(
+            &cluster,
+            &format!("groups reset {group} --create -t t --to-earliest"),
+        );
+    }
+    let commits = Requests::of("OffsetCommit").group("b");
+    cluster
+        .fail_requests(commits, "GROUP_AUTHORIZATION_FAILED", When::Before)
+        .unwrap();
+    let reset = "consumer-groups --reset-offsets --all-groups --all-topics --shift-by 1 --execute";
+    let output = command(&cluster, reset).run_to_end();
+    assert_eq!(output.status.code(), Some(1));
+    assert!(stderr(&output).contains("group b failed"), "{output:?}");
+    let rows = String::from_utf8(output.stdout).unwrap();
+    let changed = rows
+        .lines()
+        .filter(|it| it.split_whitespace().nth(1) == Some("t"));
+    assert_eq!(String::from_iter(changed.map(|it| &it[..1])), "ac");
+}

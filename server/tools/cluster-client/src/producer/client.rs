@@ -139,7 +139,6 @@ impl Producer {
         let most = (self.config.buffer_memory / 2).min(self.config.max_request_size);
         self.config.batch_size = bytes.min(most).max(1);
         self.accumulator.resize(&self.config);
-        self.partitioner = Partitioner::new(self.config.partitioning, self.config.batch_size);
     }
 
     /// # Errors

@@ -279,7 +279,7 @@ impl Work {
         match self.begin().await {
             Ok(mut producer) => {
                 if self.mode == Mode::LargeFile {
-                    self.fit_to_topic(&mut producer).await?;
+                    self.fit_to_topic(&mut producer).await;
                 }
                 self.producer = Some(producer);
             }

@@ -120,8 +120,8 @@ impl Work {
         Ok(())
     }
 
-    /// Fits the buffer to the topic, and the size of batches too, unless asking for its limit would be denied.
-    pub(super) async fn fit_to_topic(&self, producer: &mut Producer) -> Result<()> {
+    /// Fits the buffer to the topic, and the size of batches too if its limit can be found out.
+    pub(super) async fn fit_to_topic(&self, producer: &mut Producer) {
         if ["buffer.memory", "batch.size"]
             .iter()
             .all(|key| self.properties.get(key).is_none())
@@ -130,11 +130,10 @@ impl Work {
         }
         let topic = &self.arguments.topic;
         if !lacks(producer.cluster(), topic, DESCRIBE_CONFIGS).await
-            && let Some(configs) = configs(producer, topic).await?
+            && let Ok(Ok(Some(configs))) = timeout(CHECK_TIMEOUT, configs(producer, topic)).await
         {
             self.fit_batches(producer, &configs);
         }
-        Ok(())
     }
 
     fn fit_batches(&self, producer: &mut Producer, configs: &[(String, String)]) {

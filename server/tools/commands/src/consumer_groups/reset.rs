@@ -11,6 +11,7 @@ use kafka_protocol::ResponseError;
 
 use super::arguments::ConsumerGroupsArguments;
 use super::groups;
+use crate::error::warn_and_fail;
 use crate::group_admin::reset::Reset;
 use crate::group_admin::{Offsets, committed};
 
@@ -43,10 +44,24 @@ pub(super) async fn run(
         let commits = plans
             .iter()
             .map(|(group, offsets)| committed::set(cluster, group, offsets));
-        join_all(commits)
-            .await
-            .into_iter()
-            .collect::<Result<(), _>>()?;
+        let results = join_all(commits).await;
+        let mut failures = Vec::new();
+        for (group, result) in plans.keys().zip(results) {
+            failures.extend(result.err().map(|error| (group.clone(), error)));
+        }
+        // Alone, a group fails as in Kafka's tool. Of several, the output has to tell which have changed.
+        if plans.len() == 1
+            && let Some((_, error)) = failures.pop()
+        {
+            return Err(error.into());
+        }
+        for (group, error) in failures {
+            warn_and_fail(&format!(
+                "Resetting the offsets of group {group} failed: {}",
+                error.message
+            ));
+            plans.remove(&group);
+        }
     }
     reset.print(&plans, out)
 }

@@ -3,14 +3,19 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
+use std::time::Duration;
 
 use anyhow::{Result, bail};
 use futures_util::future::join_all;
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicListing, replicas_in};
 use kafka_protocol::ResponseError;
+use tokio::time::timeout;
 
 use crate::error::warn_and_fail;
 use crate::table::{Table, size};
+
+/// A broker that has just died is still listed, and would be asked again for a minute.
+const PATIENCE: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
 struct Sizes {
@@ -40,8 +45,12 @@ pub(super) async fn print(
     }
     let asked = live
         .iter()
-        .map(|id| cluster.describe_log_dirs("describeLogDirs", *id));
+        .map(|id| timeout(PATIENCE, cluster.describe_log_dirs("describeLogDirs", *id)));
     for (id, answer) in live.iter().zip(join_all(asked).await) {
+        let Ok(answer) = answer else {
+            leave_out(format!("broker {id}, which does not answer."));
+            continue;
+        };
         let dirs = match answer {
             Ok(response) => response.results,
             Err(error) if error.is(ResponseError::ClusterAuthorizationFailed) => {

@@ -67,7 +67,8 @@ fn more_partitions_than_the_buffer_has_full_batches_get_one_batch_each() {
         "produce t -K : --timeout 600000 --request-timeout-ms 600000 -X buffer.memory=100000",
         &lines,
     );
-    assert_eq!(requests(&cluster, "Produce"), 1);
+    // A new leader may refuse the first attempt. With six batches in the buffer, there would be over a hundred.
+    assert!(requests(&cluster, "Produce") < 10);
     assert_eq!(run(&cluster, "consume t -e").lines().count(), 1000);
 }
 

@@ -103,8 +103,13 @@ impl Quorum {
 
     /// The node that was asked did not answer, or knows no leader: another is asked next.
     pub(super) fn ask_another(&mut self) {
+        let asked = self.target();
         self.leader = None;
         self.next_bootstrap = self.next_bootstrap.wrapping_add(1);
+        // A silent leader has its turn among the voters too, and would cost a second timeout.
+        if self.target() == asked {
+            self.next_bootstrap = self.next_bootstrap.wrapping_add(1);
+        }
     }
 
     /// Takes over what a response reports. Returns whether the leader is another than before.
@@ -225,6 +230,16 @@ mod tests {
         assert_eq!(quorum.leader(), None);
         assert!(quorum.on_leader_hint(hint(Some(2), 1, None)));
         assert_eq!(quorum.target(), Some(address(2)));
+    }
+
+    #[test]
+    fn a_silent_leader_is_never_asked_twice_in_a_row() {
+        let mut quorum = Quorum::new(voters(), Vec::new(), 0);
+        for _ in 0..6 {
+            assert!(quorum.on_leader_hint(hint(Some(1), 1, None)));
+            quorum.ask_another();
+            assert_ne!(quorum.target(), Some(address(1)));
+        }
     }
 
     #[test]

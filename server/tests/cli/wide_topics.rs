@@ -182,3 +182,26 @@ fn a_reset_of_several_groups_tells_which_have_changed() {
         .filter(|it| it.split_whitespace().nth(1) == Some("t"));
     assert_eq!(String::from_iter(changed.map(|it| &it[..1])), "ac");
 }
+
+#[test]
+fn a_group_that_cannot_be_described_hides_no_other() {
+    let cluster = EmbeddedCluster::start(1).unwrap();
+    run_with(&cluster, "produce t", "one\n");
+    for group in ["a", "b", "c"] {
+        run(
+            &cluster,
+            &format!("groups reset {group} --create -t t --to-earliest"),
+        );
+    }
+    let fetches = Requests::of("OffsetFetch").group("b");
+    cluster
+        .fail_requests(fetches, "GROUP_AUTHORIZATION_FAILED", When::Before)
+        .unwrap();
+    let output = command(&cluster, "consumer-groups --describe --all-groups").run_to_end();
+    assert_eq!(output.status.code(), Some(1));
+    let rows = String::from_utf8(output.stdout).unwrap();
+    let described = rows
+        .lines()
+        .filter(|it| it.split_whitespace().nth(1) == Some("t"));
+    assert_eq!(String::from_iter(described.map(|it| &it[..1])), "ac");
+}

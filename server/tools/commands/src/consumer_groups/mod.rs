@@ -76,14 +76,16 @@ async fn list(
     Ok(())
 }
 
+/// Prints the groups that can be described, and then fails for the first that cannot.
 async fn describe(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     let ids = wanted(options, cluster).await?;
-    let groups = join_all(ids.iter().map(|id| Standing::of(options, cluster, id))).await;
-    let groups = groups.into_iter().collect::<Result<Vec<_>, _>>()?;
-    let logs = Logs::of(options, cluster, &Vec::from_iter(&groups)).await?;
-    groups
-        .iter()
-        .try_for_each(|it| it.print(options, &logs, out))
+    let answers = join_all(ids.iter().map(|id| Standing::of(options, cluster, id))).await;
+    let groups = Vec::from_iter(answers.iter().flatten());
+    let logs = Logs::of(options, cluster, &groups).await?;
+    for group in groups {
+        group.print(options, &logs, out)?;
+    }
+    Ok(answers.into_iter().try_for_each(|it| it.map(drop))?)
 }
 
 fn shows_offsets(options: &GroupOptions) -> bool {

@@ -14,6 +14,7 @@ use super::groups;
 use crate::error::warn_and_fail;
 use crate::group_admin::reset::Reset;
 use crate::group_admin::{Offsets, committed};
+use crate::printable::cell;
 
 /// Each has the metadata of its topics in memory while it is planned.
 const GROUPS_AT_ONCE: usize = 32;
@@ -57,7 +58,8 @@ pub(super) async fn run(
         }
         for (group, error) in failures {
             warn_and_fail(&format!(
-                "Resetting the offsets of group {group} failed: {}",
+                "Resetting the offsets of group {} failed: {}",
+                cell(&group),
                 error.message
             ));
             plans.remove(&group);

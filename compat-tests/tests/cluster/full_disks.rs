@@ -259,14 +259,19 @@ fn a_leader_with_room_stops_producers_before_it_loses_the_followers_that_it_need
     });
 }
 
+/// Followers copy one batch with each fetch. They stay in the ISR however long that takes on a busy machine, since a
+/// leader waits for no others.
+fn slow_followers() -> ClusterOptions {
+    ALL.iter().fold(ClusterOptions::new(), |options, id| {
+        let options = options.set_on(*id, "replica.fetch.max.bytes", 1);
+        options.set_on(*id, "replica.lag.time.max.ms", 86_400_000)
+    })
+}
+
 /// Each leader is far ahead of its followers when the disks fill, unless it waits for them.
 #[test]
 fn a_flood_without_acknowledgements_of_followers_leaves_them_room_to_catch_up() {
-    let options = ALL.iter().fold(ClusterOptions::new(), |options, id| {
-        // Followers copy one batch with each fetch.
-        options.set_on(*id, "replica.fetch.max.bytes", 1)
-    });
-    on_disks(options, (FileSystem::Tmpfs, 64, 60), |cluster| {
+    on_disks(slow_followers(), (FileSystem::Tmpfs, 64, 60), |cluster| {
         cluster.create_topic("bulk", &[&ALL, &[2, 3, 1], &[3, 1, 2]], &[]);
         let outcome = flood(cluster, "bulk");
         assert_eq!(outcome, json!({"error": "KAFKA_STORAGE_ERROR"}));
@@ -279,10 +284,7 @@ fn a_flood_without_acknowledgements_of_followers_leaves_them_room_to_catch_up() 
 
 #[test]
 fn a_roomy_leader_does_not_overrun_the_followers_that_it_needs() {
-    let options = ALL.iter().fold(ClusterOptions::new(), |options, id| {
-        options.set_on(*id, "replica.fetch.max.bytes", 1)
-    });
-    on_disks(options, (FileSystem::Tmpfs, 256, 250), |cluster| {
+    on_disks(slow_followers(), (FileSystem::Tmpfs, 256, 250), |cluster| {
         for id in [2, 3] {
             cluster.disk(id).unwrap().leave_free(90).unwrap();
         }

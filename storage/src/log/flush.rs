@@ -78,14 +78,12 @@ impl Log {
             segment.write_pending()?;
             self.sync(segment)?;
         }
-        // Syncing a file does not make its name durable. The name of a segment that begins below the recovery point was
-        // synced by an earlier flush.
         let newest = segments.as_slice().get(segments.index_for(to));
         // A transaction index is created later than its segment, with its first entry.
         let has_new_index = flushed
             .iter()
             .any(|segment| segment.txn_index.may_begin_from(recovery_point));
-        if has_new_index || newest.is_some_and(|newest| newest.base_offset() >= recovery_point) {
+        if has_new_index || newest.is_some_and(|newest| !self.is_name_synced(newest)) {
             self.sync_dir()?;
         }
         LeaderEpochCache::flush_shared(&self.epochs)?;
@@ -99,6 +97,14 @@ impl Log {
             self.note_use();
         }
         Ok(())
+    }
+
+    /// Whether the directory was synced since `segment` was created, by a flush or a [group commit](super::group_commit).
+    /// Syncing a file does not make its name durable.
+    pub(super) fn is_name_synced(&self, segment: &Segment) -> bool {
+        let place = self.synced_place.lock().place;
+        segment.base_offset() < self.recovery_point()
+            || place.is_some_and(|place| place.segment_base_offset == segment.base_offset())
     }
 
     /// An offset in the first segment that may have unsynced changes. A killed process may have cut the segment that
@@ -373,8 +379,8 @@ impl Log {
         }
     }
 
-    /// A clean stop of this log: nothing can be appended or read afterwards, and everything is on disk, with a
-    /// producer snapshot at the end.
+    /// A clean stop of this log: nothing can be appended or read afterwards, and its segments and epochs are on disk.
+    /// The producer snapshot at the end is not synced, since it only saves the next start a replay.
     pub(crate) fn close(&self) -> Result<(), StorageError> {
         if self.is_closed.swap(true, Ordering::AcqRel) {
             return Ok(());
@@ -395,7 +401,7 @@ impl Log {
                 .as_slice()
                 .iter()
                 .for_each(|segment| segment.release_space());
-            self.take_snapshot(&mut writer, self.log_end_offset(), true)?;
+            self.take_snapshot(&mut writer, self.log_end_offset(), false)?;
         }
         self.flush()?;
         // A transaction index is created later than its segment, so its name may be unsynced, and a clean start does

@@ -89,7 +89,6 @@ impl Log {
         let end = last_batch.map(|last| Place::behind(&last, active.base_offset(), position));
         let end = end.or((end_offset == 0).then_some(Place::FIRST));
         let known = synced.place.map(|place| place.segment_base_offset);
-        let recovery_point = self.recovery_point();
         let from = self.first_unsynced_offset().max(known.unwrap_or(0));
         for segment in &segments.as_slice()[segments.index_for(from)..] {
             // The watchdog sees each sync by itself, since a slow disk is no hung one.
@@ -101,8 +100,7 @@ impl Log {
                 log_dir.journal.note_sync_time(log_dir, began.elapsed());
             }
         }
-        // Syncing a file does not make its name durable.
-        if active.base_offset() >= recovery_point && known != Some(active.base_offset()) {
+        if !self.is_name_synced(&active) {
             let _call = self.begin_call();
             self.sync_dir()?;
         }

@@ -48,6 +48,25 @@ fn only_the_first_flush_after_a_roll_syncs_the_directory() {
 }
 
 #[test]
+fn a_clean_stop_syncs_no_name_again_and_no_snapshot() {
+    let disk = FaultyDisk::default();
+    let fixture = Fixture::on(disk.clone(), LogConfig::default());
+    let log = fixture.open();
+    log.flush_if_empty().expect("flushed");
+    assert_eq!(disk.take_syncs_of(&fixture.dir()).len(), 1);
+    write(&log, (7, 0), 0, 1, TxnCheck::default()).expect("appended");
+    let syncs = Syncs::during(|| log.close().expect("closed"));
+    assert_eq!(disk.take_syncs_of(&fixture.dir()).len(), 0);
+    let snapshot = &files(&fixture.dir(), ".snapshot")[0];
+    assert!(!syncs.contains(snapshot));
+
+    // A power cut may leave it empty.
+    drop(log);
+    std::fs::write(snapshot, []).expect("emptied");
+    assert_eq!(fixture.open().open_transaction(7), Some((0, 0..=0)));
+}
+
+#[test]
 fn the_flush_of_a_segments_first_abort_syncs_the_name_of_its_transaction_index() {
     let disk = FaultyDisk::default();
     let fixture = Fixture::on(disk.clone(), LogConfig::default());

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use highwater_host::{aside, clock};
+use highwater_host::aside;
 use parking_lot::Mutex;
 
 use super::retention::Callback;
@@ -263,17 +263,13 @@ impl Log {
         segments: &SegmentList,
         wanted: Wanted,
     ) -> Result<LogRead, ReadError> {
-        let (first, now_ms) = (segments.index_for(wanted.fetch_offset), clock::now_ms());
+        let first = segments.index_for(wanted.fetch_offset);
         for (index, segment) in segments.as_slice().iter().enumerate().skip(first) {
             if segment.base_offset() >= wanted.upper_bound_offset {
                 break;
             }
             let select = |batches: &mut CheckedBatches<'_>| self.select(segment, batches, wanted);
             if let Some(range) = self.walk_checked(segments, index, wanted.fetch_offset, select)? {
-                if !range.is_empty() {
-                    (segment.recently_checked)
-                        .add(range.start as usize..range.end as usize, now_ms);
-                }
                 return Ok(LogRead {
                     records: segment.slice(range.start, range.end)?,
                     segment_base_offset: segment.base_offset(),

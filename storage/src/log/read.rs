@@ -57,7 +57,14 @@ impl Log {
                 Err(ReadError::CorruptMessage(_)) => {}
                 Err(error) => return Err(error),
             }
-            self.read_checked(segments, wanted)
+            let began_ms = clock::now_ms();
+            let read = self.read_checked(segments, wanted)?;
+            if let Some((segment, range)) = place_of(segments, &read)
+                && range.len() > BRIEF_CHECK_BYTES
+            {
+                segment.recently_checked.add(range, began_ms);
+            }
+            Ok(read)
         };
         self.with_segments(|_| self.read_now(fetch_offset, read))
     }
@@ -342,8 +349,8 @@ fn starts_at(read: &LogRead, offset: i64) -> bool {
     BatchHeader::parse(&read.records).is_ok_and(|first| first.base_offset <= offset)
 }
 
-/// The segment that `read` came from, and its byte range there. Use it only for reading ahead, since the segment may
-/// have been replaced.
+/// The segment that `read` came from, and its byte range there. If `segments` is not the list that was read, use it
+/// only for reading ahead, since the segment may have been replaced.
 fn place_of<'a>(
     segments: &'a SegmentList,
     read: &LogRead,

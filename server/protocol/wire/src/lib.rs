@@ -2,8 +2,8 @@
 //!
 //! [`primitives`] is the one reader and writer of varints, lengths and tagged fields.
 //!
-//! The kafka-protocol crate decodes and encodes everything, with two exceptions. Messages for which it lacks a version
-//! are generated from Kafka's schemas in `messages`, so no version of any API is written by hand. Record bytes are
+//! The kafka-protocol crate decodes and encodes everything, with two exceptions. Those in `messages`
+//! are generated from Kafka's schemas, so no version of any API is written by hand. Record bytes are
 //! spliced into the response, so that no encoder copies them.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes generated.rs: the messages of which kafka-protocol lacks a version, from the schemas in Kafka's clients jar.
+"""Writes generated.rs: the messages of `APIS`, from the schemas in Kafka's clients jar.
 
 .ci/check-generated --write
 """

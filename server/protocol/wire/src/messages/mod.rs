@@ -1,4 +1,4 @@
-//! The messages of which kafka-protocol lacks a version, generated from Kafka's schemas.
+//! The messages that `generate.py` makes from Kafka's schemas, with Highwater's own tagged fields.
 //!
 //! They implement kafka-protocol's traits. A field that a version does not have is left out when that version is
 //! encoded, and has its default when it is decoded. Unknown tagged fields are skipped.

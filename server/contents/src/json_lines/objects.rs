@@ -178,7 +178,15 @@ impl Objects {
 
     fn follow(&mut self, bytes: &[u8]) -> (usize, bool) {
         let object = |expects_value| State::Object { expects_value };
-        for (index, &byte) in bytes.iter().enumerate() {
+        let mut rest = bytes.iter().copied().enumerate();
+        loop {
+            let next = match self.state {
+                State::String => rest.find(|(_, byte)| matches!(byte, b'"' | b'\\' | b'\n')),
+                _ => rest.next(),
+            };
+            let Some((index, byte)) = next else {
+                return (bytes.len(), false);
+            };
             self.state = match (self.state, byte) {
                 (State::String | State::Escape, b'\n') => return (index, true),
                 (State::String, b'"') => object(false),
@@ -205,7 +213,6 @@ impl Objects {
                 _ => object(matches!(byte, b':' | b',')),
             };
         }
-        (bytes.len(), false)
     }
 }
 

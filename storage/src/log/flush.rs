@@ -379,8 +379,8 @@ impl Log {
         }
     }
 
-    /// A clean stop of this log: nothing can be appended or read afterwards, and its segments and epochs are on disk.
-    /// The producer snapshot at the end is not synced, since it only saves the next start a replay.
+    /// A clean stop of this log: nothing can be appended or read afterwards, and everything is on disk, with a
+    /// producer snapshot at the end. Apache Kafka takes a clean log without a snapshot for one without producers.
     pub(crate) fn close(&self) -> Result<(), StorageError> {
         if self.is_closed.swap(true, Ordering::AcqRel) {
             return Ok(());
@@ -401,7 +401,7 @@ impl Log {
                 .as_slice()
                 .iter()
                 .for_each(|segment| segment.release_space());
-            self.take_snapshot(&mut writer, self.log_end_offset(), false)?;
+            self.take_snapshot(&mut writer, self.log_end_offset(), true)?;
         }
         self.flush()?;
         // A transaction index is created later than its segment, so its name may be unsynced, and a clean start does

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use highwater_host::fs;
 
 use super::snapshot::ProducerSnapshot;
-use crate::errors::StorageError;
+use crate::errors::{StorageError, if_found};
 use crate::segment::{base_offset_of, file_name};
 
 const SUFFIX: &str = ".snapshot";
@@ -56,6 +56,15 @@ pub fn write_snapshot(
     written.map_err(|error| StorageError::io("write", &unfinished, error))?;
     fs::rename(&unfinished, &path).map_err(|error| StorageError::io("rename to", &path, error))?;
     Ok(path)
+}
+
+/// Forces the snapshot at `offset` to disk, if there is one.
+pub(crate) fn sync_snapshot(dir: &Path, offset: i64) -> Result<(), StorageError> {
+    let path = dir.join(snapshot_file_name(offset));
+    let synced = fs::open(&path).and_then(|file| fs::sync_all(&file));
+    if_found(synced)
+        .map(drop)
+        .map_err(|error| StorageError::io("flush", &path, error))
 }
 
 /// Reads a snapshot.

@@ -48,7 +48,7 @@ fn only_the_first_flush_after_a_roll_syncs_the_directory() {
 }
 
 #[test]
-fn a_clean_stop_syncs_no_name_again_and_no_snapshot() {
+fn a_clean_stop_syncs_its_snapshot_and_no_name_again() {
     let disk = FaultyDisk::default();
     let fixture = Fixture::on(disk.clone(), LogConfig::default());
     let log = fixture.open();
@@ -57,13 +57,16 @@ fn a_clean_stop_syncs_no_name_again_and_no_snapshot() {
     write(&log, (7, 0), 0, 1, TxnCheck::default()).expect("appended");
     let syncs = Syncs::during(|| log.close().expect("closed"));
     assert_eq!(disk.take_syncs_of(&fixture.dir()).len(), 0);
-    let snapshot = &files(&fixture.dir(), ".snapshot")[0];
-    assert!(!syncs.contains(snapshot));
+    assert!(syncs.contains(&files(&fixture.dir(), ".snapshot")[0]));
+}
 
-    // A power cut may leave it empty.
-    drop(log);
-    std::fs::write(snapshot, []).expect("emptied");
-    assert_eq!(fixture.open().open_transaction(7), Some((0, 0..=0)));
+#[test]
+fn retention_syncs_the_snapshot_that_outlives_the_batches_of_its_producers() {
+    let (_, fixture, log) = filled();
+    log.increment_log_start_offset(20).expect("moved");
+    let syncs = Syncs::during(|| assert!(log.enforce_retention(NOW_MS).expect("deleted")));
+    let first_segment = &files(&fixture.dir(), ".log")[0];
+    assert!(syncs.contains(&first_segment.with_extension("snapshot")));
 }
 
 #[test]

@@ -197,8 +197,10 @@ fn a_group_that_cannot_be_described_hides_no_other() {
     cluster
         .fail_requests(fetches, "GROUP_AUTHORIZATION_FAILED", When::Before)
         .unwrap();
-    let output = command(&cluster, "consumer-groups --describe --all-groups").run_to_end();
+    let describe = "consumer-groups --describe --group a --group absent --group b --group c";
+    let output = command(&cluster, describe).run_to_end();
     assert_eq!(output.status.code(), Some(1));
+    assert!(stderr(&output).contains("describe group b:"), "{output:?}");
     let rows = String::from_utf8(output.stdout).unwrap();
     let described = rows
         .lines()

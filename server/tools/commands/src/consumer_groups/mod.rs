@@ -14,11 +14,12 @@ pub(crate) use arguments::ConsumerGroupsArguments;
 use futures_util::future::join_all;
 use highwater_cluster_client::admin::{Cluster, Committed, KafkaError, TopicPartition};
 use highwater_wire::re2;
+use kafka_protocol::ResponseError;
 
 use self::arguments::Action;
 use self::groups::wanted;
 pub(crate) use self::offsets::Logs;
-use crate::error::warn;
+use crate::error::{warn, warn_and_fail};
 use crate::group_admin::position::Position;
 use crate::group_admin::{
     self, GroupOptions, committed, print_remark, report_deletions, report_failure,
@@ -76,16 +77,26 @@ async fn list(
     Ok(())
 }
 
-/// Prints the groups that can be described, and then fails for the first that cannot.
 async fn describe(options: &GroupOptions, cluster: &Cluster, out: &mut dyn Write) -> Result<()> {
     let ids = wanted(options, cluster).await?;
     let answers = join_all(ids.iter().map(|id| Standing::of(options, cluster, id))).await;
     let groups = Vec::from_iter(answers.iter().flatten());
     let logs = Logs::of(options, cluster, &groups).await?;
-    for group in groups {
-        group.print(options, &logs, out)?;
+    for (id, answer) in ids.iter().zip(answers) {
+        match answer {
+            Ok(group) => group.print(options, &logs, out)?,
+            // Alone, a group fails as in Kafka's tool, whose message for a missing one names it.
+            Err(error) if ids.len() == 1 || error.is(ResponseError::GroupIdNotFound) => {
+                report_failure(KIND, Err(error.into()), true, out)?;
+            }
+            Err(error) => warn_and_fail(&format!(
+                "Cannot describe group {}: {}",
+                cell(id),
+                error.message
+            )),
+        }
     }
-    Ok(answers.into_iter().try_for_each(|it| it.map(drop))?)
+    Ok(())
 }
 
 fn shows_offsets(options: &GroupOptions) -> bool {

@@ -379,8 +379,8 @@ impl Log {
         }
     }
 
-    /// A clean stop of this log: nothing can be appended or read afterwards, and everything is on disk, with a
-    /// producer snapshot at the end. Apache Kafka takes a clean log without a snapshot for one without producers.
+    /// A clean stop of this log: nothing can be appended or read afterwards, and everything is on disk. The
+    /// snapshot of the producers is synced too: Apache Kafka takes a clean log without one for a log without producers.
     pub(crate) fn close(&self) -> Result<(), StorageError> {
         if self.is_closed.swap(true, Ordering::AcqRel) {
             return Ok(());

@@ -252,8 +252,8 @@ impl OpenLog {
             latest_snapshot: last.next_offset(),
             mark: None,
             log_start_offset: 0,
-            // With a lower one, the snapshots behind the hole would be removed.
             end_offset: i64::MAX,
+            log_end_offset: i64::MAX,
             high_watermark: i64::MAX,
             now_ms: self.now_ms,
         };

@@ -124,6 +124,38 @@ impl Log {
         Ok(())
     }
 
+    /// Makes the snapshot at `end_offset` durable, before the segments that end there are `gone`: nothing else will know
+    /// their producers. A roll has written it without a sync, so a power cut or a full disk may have cost it.
+    pub(super) fn save_producers_of(
+        &self,
+        gone: &[Arc<Segment>],
+        end_offset: i64,
+    ) -> Result<(), StorageError> {
+        let dir = &self.location().dir;
+        if self.has_no_producers() || snapshot_file::sync_snapshot(dir, end_offset).is_ok() {
+            return Ok(());
+        }
+        let replay = Replay {
+            dir,
+            may_have_snapshots: true,
+            latest_snapshot: end_offset - 1,
+            mark: None,
+            log_start_offset: 0,
+            end_offset,
+            log_end_offset: i64::MAX,
+            high_watermark: i64::MAX,
+            now_ms: highwater_host::clock::now_ms(),
+        };
+        let mut producers = ProducerStateManager::new(self.topic_partition.clone());
+        let segments = SegmentList::new(gone.to_vec());
+        Self::rebuild_producers(&mut producers, &segments, &replay, |_, _| {})?;
+        snapshot_file::write_snapshot(dir, end_offset, &producers.snapshot(), true).map(drop)
+    }
+
+    fn has_no_producers(&self) -> bool {
+        self.producer_count() == 0 && !self.has_evicted_files.load(Ordering::Relaxed)
+    }
+
     /// Unlinks the snapshots for whose offset `is_obsolete` holds.
     pub(super) fn remove_snapshots(&self, is_obsolete: impl Fn(i64) -> bool) {
         match snapshot_file::list_snapshots(&self.location().dir) {
@@ -150,7 +182,7 @@ impl Log {
 
     /// As [`Self::expire_producers`] for a log that was just opened, where only the files' times tell of the appends.
     pub(super) fn expire_recovered_producers(&self, now_ms: i64, expiration_ms: i64) {
-        if self.producer_count() == 0 && !self.has_evicted_files.load(Ordering::Relaxed) {
+        if self.has_no_producers() {
             return;
         }
         let segments = self.segments.load_full();
@@ -363,6 +395,8 @@ pub(super) struct Replay<'a> {
     pub(super) mark: Option<&'a RecoveryMark>,
     pub(super) log_start_offset: i64,
     pub(super) end_offset: i64,
+    /// Snapshots beyond it are removed.
+    pub(super) log_end_offset: i64,
     /// The transactions that end below it are not remembered.
     pub(super) high_watermark: i64,
     pub(super) now_ms: i64,
@@ -382,7 +416,7 @@ fn load_snapshot(
         Vec::new()
     };
     for (offset, path) in snapshots.into_iter().rev() {
-        if offset > replay.end_offset {
+        if offset > replay.log_end_offset {
             // This snapshot covers truncated batches. It must be durably gone before others take their offsets.
             remove(&path)?;
             fs::sync_dir(replay.dir)

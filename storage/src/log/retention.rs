@@ -23,7 +23,6 @@ use super::{Log, Writer};
 use crate::errors::StorageError;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
-use crate::producer_state::snapshot_file::sync_snapshot;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
@@ -228,9 +227,9 @@ impl Log {
         self.publish_unstable_offset(&writer.producers, self.high_watermark());
         drop(writer);
         self.on_shortened.call();
-        // Only this snapshot will know the producers of the deleted batches. A full disk needs the deletion all the same.
-        if let Err(error) = sync_snapshot(&self.location().dir, new_start) {
-            tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot sync a producer snapshot");
+        // A full disk needs the deletion all the same.
+        if let Err(error) = self.save_producers_of(gone, new_start) {
+            tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot save the producers of deleted segments");
         }
         self.epochs.write().truncate_from_start(new_start);
         self.flush_epochs_or_warn();

@@ -110,6 +110,7 @@ impl Log {
             mark: None,
             log_start_offset: self.log_start_offset(),
             end_offset: i64::MAX,
+            log_end_offset: i64::MAX,
             high_watermark: i64::MAX,
             now_ms: 0,
         };

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use highwater_host::fs;
 
 use super::snapshot::ProducerSnapshot;
-use crate::errors::{StorageError, if_found};
+use crate::errors::StorageError;
 use crate::segment::{base_offset_of, file_name};
 
 const SUFFIX: &str = ".snapshot";
@@ -58,13 +58,12 @@ pub fn write_snapshot(
     Ok(path)
 }
 
-/// Forces the snapshot at `offset` to disk, if there is one.
+/// Forces the snapshot at `offset` to disk. Fails unless it is there and sound.
 pub(crate) fn sync_snapshot(dir: &Path, offset: i64) -> Result<(), StorageError> {
     let path = dir.join(snapshot_file_name(offset));
     let synced = fs::open(&path).and_then(|file| fs::sync_all(&file));
-    if_found(synced)
-        .map(drop)
-        .map_err(|error| StorageError::io("flush", &path, error))
+    synced.map_err(|error| StorageError::io("flush", &path, error))?;
+    read_snapshot(&path).map(drop)
 }
 
 /// Reads a snapshot.

@@ -62,11 +62,25 @@ fn a_clean_stop_syncs_its_snapshot_and_no_name_again() {
 
 #[test]
 fn retention_syncs_the_snapshot_that_outlives_the_batches_of_its_producers() {
-    let (_, fixture, log) = filled();
-    log.increment_log_start_offset(20).expect("moved");
-    let syncs = Syncs::during(|| assert!(log.enforce_retention(NOW_MS).expect("deleted")));
-    let first_segment = &files(&fixture.dir(), ".log")[0];
-    assert!(syncs.contains(&first_segment.with_extension("snapshot")));
+    let losses: [fn(&PathBuf); 3] = [
+        |_| {},
+        |path| std::fs::write(path, []).expect("emptied"),
+        |path| std::fs::remove_file(path).expect("removed"),
+    ];
+    for lose in losses {
+        let fixture = Fixture::new(compacted());
+        let log = fixture.open();
+        write(&log, (7, 0), 0, 1, TxnCheck::default()).expect("appended");
+        end(&log, (7, 0), ABORT, 1).expect("ended");
+        fill(&log, 35);
+        files(&fixture.dir(), ".snapshot").iter().for_each(lose);
+        log.increment_log_start_offset(20).expect("moved");
+        let syncs = Syncs::during(|| assert!(log.enforce_retention(NOW_MS).expect("deleted")));
+        let first_segment = &files(&fixture.dir(), ".log")[0];
+        assert!(syncs.contains(&first_segment.with_extension("snapshot")));
+        drop(log);
+        assert_eq!(fixture.open_after_crash(0).last_sequence(7, 0), Some(0));
+    }
 }
 
 #[test]

@@ -178,15 +178,7 @@ impl Objects {
 
     fn follow(&mut self, bytes: &[u8]) -> (usize, bool) {
         let object = |expects_value| State::Object { expects_value };
-        let mut rest = bytes.iter().copied().enumerate();
-        loop {
-            let next = match self.state {
-                State::String => rest.find(|(_, byte)| matches!(byte, b'"' | b'\\' | b'\n')),
-                _ => rest.next(),
-            };
-            let Some((index, byte)) = next else {
-                return (bytes.len(), false);
-            };
+        for (index, &byte) in bytes.iter().enumerate() {
             self.state = match (self.state, byte) {
                 (State::String | State::Escape, b'\n') => return (index, true),
                 (State::String, b'"') => object(false),
@@ -213,6 +205,7 @@ impl Objects {
                 _ => object(matches!(byte, b':' | b',')),
             };
         }
+        (bytes.len(), false)
     }
 }
 

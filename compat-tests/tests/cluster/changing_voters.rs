@@ -269,14 +269,15 @@ fn the_disk_of_an_initial_controller_is_replaced() {
         assert!(remove.ends_with(DIRECTORY_IDS[2]), "{remove}");
         cluster.kill(3003).unwrap();
         cluster.wipe(3003).unwrap();
+        // An initial controller that starts after the other two have elected a leader has logged this already.
+        let admissions = |cluster: &Cluster| {
+            let log = cluster.node(3003).unwrap().log();
+            log.matches("in as an observer").count()
+        };
+        let before = admissions(cluster);
         let file = format_and_start(cluster, 3003, &all, "--no-initial-controllers");
         eventually(Cluster::PATIENCE, "it observes", || {
-            cluster
-                .node(3003)
-                .unwrap()
-                .log()
-                .contains("in as an observer")
-                .then_some(())
+            (admissions(cluster) > before).then_some(())
         });
         for line in [remove, format!("--command-config {file} add-controller")] {
             succeeded(ask(cluster, own_tools::run, "metadata-quorum", &line));

@@ -236,6 +236,13 @@ impl Cluster {
         let id = self
             .try_create_topic(name, assignment, configs)
             .unwrap_or_else(|error| panic!("create {name}: {error:#}"));
+        // A deleted topic of this name may have had the same leaders and replicas.
+        for via in self.awake_brokers() {
+            eventually(Self::PATIENCE, &format!("broker {via} has {name}"), || {
+                let topics = self.metadata(via, &[name]).ok()?.topics;
+                (topics.first()?.topic_id == id).then_some(())
+            });
+        }
         for (partition, replicas) in (0..).zip(assignment) {
             self.wait_for_leader_and_isr(name, partition, replicas[0], replicas);
         }

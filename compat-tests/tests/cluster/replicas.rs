@@ -65,11 +65,6 @@ fn a_replica_that_was_away_while_its_topic_was_made_anew_has_nothing_of_the_old_
         cluster.kill(3).unwrap();
         cluster.wait_for_leader_and_isr(topic, 0, 1, &[1, 2]);
         cluster.delete_topic(topic).unwrap();
-        // The old partition has the leader and the ISR that the new one is to have.
-        eventually(Cluster::PATIENCE, "the old topic is gone", || {
-            let is_gone = |id| cluster.partition(id, topic, 0).is_err();
-            (is_gone(1) && is_gone(2)).then_some(())
-        });
         let new = cluster.create_topic(topic, &[&[1, 2]], &min_isr);
         assert_ne!(old, new);
         let mut connection = cluster.connect(1).unwrap();

@@ -146,17 +146,8 @@ impl Log {
 
     /// The producers whose transaction, by the readable batches, is open at `offset` and is not committed later.
     pub(super) fn uncommitted_across(&self, offset: i64) -> Result<BTreeSet<i64>, StorageError> {
-        let replay = Replay {
-            dir: &self.dir(),
-            may_have_snapshots: true,
-            latest_snapshot: offset,
-            mark: None,
-            log_start_offset: self.log_start_offset(),
-            end_offset: i64::MAX,
-            log_end_offset: i64::MAX,
-            high_watermark: i64::MAX,
-            now_ms: 0,
-        };
+        let dir = self.dir();
+        let replay = Replay::to_the_end(&dir, offset);
         let mut producers = ProducerStateManager::new(self.topic_partition.clone());
         let mut found = BTreeSet::new();
         Self::rebuild_producers(

@@ -246,17 +246,7 @@ impl OpenLog {
         last: &BatchHeader,
     ) -> Result<UnendedTxns, StorageError> {
         let mut producers = ProducerStateManager::new(self.topic_partition.clone());
-        let replay = Replay {
-            dir: &self.dir,
-            may_have_snapshots: true,
-            latest_snapshot: last.next_offset(),
-            mark: None,
-            log_start_offset: 0,
-            end_offset: i64::MAX,
-            log_end_offset: i64::MAX,
-            high_watermark: i64::MAX,
-            now_ms: self.now_ms,
-        };
+        let replay = Replay::to_the_end(&self.dir, last.next_offset());
         let segments = SegmentList::new(before.to_vec());
         Log::rebuild_producers(&mut producers, &segments, &replay, |_, _| {})?;
         let mut unended = UnendedTxns::new();

@@ -504,7 +504,6 @@ impl OpenLog {
             mark,
             log_start_offset,
             end_offset: log_end_offset,
-            log_end_offset,
             high_watermark,
             now_ms: self.now_ms,
         };

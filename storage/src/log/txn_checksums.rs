@@ -103,17 +103,7 @@ impl Log {
         };
         let (segments, dir) = (self.segments.load(), self.dir());
         let up_to_last = &segments.as_slice()[..=segments.index_for(last.base_offset())];
-        let replay = Replay {
-            dir: &dir,
-            may_have_snapshots: true,
-            latest_snapshot: first.base_offset(),
-            mark: None,
-            log_start_offset: self.log_start_offset(),
-            end_offset: i64::MAX,
-            log_end_offset: i64::MAX,
-            high_watermark: i64::MAX,
-            now_ms: 0,
-        };
+        let replay = Replay::to_the_end(&dir, first.base_offset());
         let failed = |error| StorageError::io("rebuild a transaction index in", &dir, error);
         let drafts = rebuilt.iter().map(|segment| segment.txn_index.draft());
         let drafts: Vec<_> = drafts.collect::<Result<_, _>>().map_err(failed)?;

@@ -456,13 +456,14 @@ fn advise(bytes: &[u8], advice: rustix::mm::Advice) -> bool {
     bytes.is_empty() || unsafe { rustix::mm::madvise(start.cast_mut().cast(), len, advice).is_ok() }
 }
 
-/// Brings all pages of `bytes`, a part of a [`FileMap`], into the page cache and this process's page table;
-/// waits for the disk.
+/// Brings all pages of `bytes`, a part of a [`FileMap`], into the page cache; waits for the disk.
 pub(crate) fn prefault(bytes: &[u8]) -> io::Result<()> {
-    if !is_resident(bytes) {
-        // All at once, not page by page.
-        will_need(bytes);
+    // A reader's own page faults map cached pages for less than the system call does.
+    if is_resident(bytes) {
+        return read_errors::check_intact(bytes);
     }
+    // All at once, not page by page.
+    will_need(bytes);
     populate(bytes)
 }
 

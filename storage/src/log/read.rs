@@ -53,8 +53,6 @@ impl Log {
                 Ok(unchecked) if fetch_offset >= upper_bound_offset.min(self.log_end_offset()) => {
                     return Ok(unchecked);
                 }
-                // The check's own page faults map cached pages for less than the system call does.
-                Ok(unchecked) if unchecked.is_resident() => {}
                 Ok(unchecked) => unchecked.prefault()?,
                 Err(ReadError::CorruptMessage(_)) => {}
                 Err(error) => return Err(error),

@@ -196,8 +196,7 @@ impl LedPartition {
             if read.is_enough || bytes >= reading.max_bytes {
                 // After a failed disk read, garbled headers would look like a gap, and existing records would be
                 // archived.
-                let is_loaded =
-                    !reading.may_wait || read.log.is_resident() || read.log.prefault().is_ok();
+                let is_loaded = !reading.may_wait || read.log.prefault().is_ok();
                 if !is_loaded || check_intact(&read.log.records).is_err() {
                     self.partition.log().fail_if_unreadable();
                     let cause = "The records cannot be read from the disk.";

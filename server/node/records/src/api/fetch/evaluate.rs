@@ -143,7 +143,6 @@ impl Evaluation {
         for entry in &mut self.entries {
             if let (Some(partition), Ok(read)) = (&entry.partition, &entry.outcome)
                 && let Some(records) = &read.records
-                && !records.is_resident()
                 && let Err(error) = records.prefault()
             {
                 tracing::error!(topic_partition = %partition.topic_partition(), %error, "records cannot be read from \

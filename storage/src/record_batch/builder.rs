@@ -330,8 +330,32 @@ impl RecordBatchBuilder {
         };
         batch.reserve_exact(BATCH_HEADER_BYTES);
         batch.splice(..0, header.to_bytes());
-        let crc = compute_crc(&batch);
-        batch[17..21].copy_from_slice(&crc.to_be_bytes());
-        Ok(Bytes::from(batch))
+        Ok(with_crc(batch))
     }
+}
+
+/// A copy of the finished `batch` that has another [producer](RecordBatchBuilder::producer).
+///
+/// # Errors
+/// When the batch has no valid header.
+pub fn with_producer(
+    batch: &[u8],
+    id: i64,
+    epoch: i16,
+    base_sequence: i32,
+) -> Result<Bytes, BatchError> {
+    let header = BatchHeader {
+        producer_id: id,
+        producer_epoch: epoch,
+        base_sequence,
+        ..BatchHeader::parse(batch)?
+    };
+    let payload = &batch[BATCH_HEADER_BYTES..];
+    Ok(with_crc([&header.to_bytes(), payload].concat()))
+}
+
+fn with_crc(mut batch: Vec<u8>) -> Bytes {
+    let crc = compute_crc(&batch);
+    batch[17..21].copy_from_slice(&crc.to_be_bytes());
+    Bytes::from(batch)
 }

@@ -31,7 +31,7 @@ mod varint;
 
 pub use aborted::{AbortedTransactions, BatchFate};
 pub use batches::Batches;
-pub use builder::RecordBatchBuilder;
+pub use builder::{RecordBatchBuilder, with_producer};
 pub use codec::{
     Compression, CompressionCodec, DecompressLimits, EXPENSIVE_COST, EXTREME_COST, decoder_memory,
     decoder_starts, decoder_waits, limit_decoders,

@@ -1,7 +1,7 @@
 //! A producer's record batch, from its first record until the broker's response.
 
 use bytes::Bytes;
-use highwater_storage::record_batch::{BatchError, RecordBatchBuilder};
+use highwater_storage::record_batch::{BatchError, RecordBatchBuilder, with_producer};
 use tokio::time::Instant;
 
 use super::record::{Pending, Record};
@@ -12,9 +12,12 @@ pub(super) type ProducerId = (i64, i16);
 /// A batch, to which records are added until it is complete.
 #[derive(Debug, Clone)]
 pub(super) struct Batch {
+    /// Empty once the batch is encoded, so that the records are held only once.
     builder: RecordBatchBuilder,
     /// The encoded batch, which is built just before it is first sent.
-    sealed: Option<Bytes>,
+    encoded: Option<Bytes>,
+    /// Whether `encoded` has the present producer id and sequence number.
+    is_sealed: bool,
     pub(super) records: Vec<Pending>,
     /// When the first record was appended.
     pub(super) created: Instant,
@@ -36,7 +39,8 @@ impl Batch {
     pub(super) fn new(builder: RecordBatchBuilder, memory: usize, now: Instant) -> Self {
         Batch {
             builder,
-            sealed: None,
+            encoded: None,
+            is_sealed: false,
             records: Vec::new(),
             created: now,
             memory,
@@ -48,14 +52,14 @@ impl Batch {
         }
     }
 
-    /// The size of the batch before compression.
+    /// The size of a growing batch before compression.
     pub(super) fn uncompressed_size_in_bytes(&self) -> usize {
         self.builder.uncompressed_size_in_bytes()
     }
 
     /// Whether records may still be added.
     pub(super) fn is_growing(&self) -> bool {
-        self.sealed.is_none() && self.failures == 0
+        self.encoded.is_none()
     }
 
     /// Appends a record that the application passed to the producer at `now`.
@@ -75,13 +79,13 @@ impl Batch {
         i32::try_from(self.records.len()).unwrap_or(i32::MAX)
     }
 
-    /// Whether the batch has been encoded.
+    /// Whether the batch can be sent as it is.
     pub(super) fn is_sealed(&self) -> bool {
-        self.sealed.is_some()
+        self.is_sealed
     }
 
     pub(super) fn bytes(&self) -> Bytes {
-        self.sealed.clone().unwrap_or_default()
+        self.encoded.clone().unwrap_or_default()
     }
 
     /// Encodes the batch, with `sequence` as its base sequence number.
@@ -89,11 +93,14 @@ impl Batch {
     /// # Errors
     /// When compression fails.
     pub(super) fn seal(&mut self, id: Option<ProducerId>, sequence: i32) -> Result<(), BatchError> {
-        let mut builder = self.builder.clone();
-        if let Some((id, epoch)) = id {
-            builder = builder.producer(id, epoch, sequence);
-        }
-        self.sealed = Some(builder.build()?);
+        let builder = std::mem::take(&mut self.builder);
+        self.encoded = Some(match (&self.encoded, id) {
+            (None, None) => builder.build()?,
+            (None, Some((id, epoch))) => builder.producer(id, epoch, sequence).build()?,
+            (Some(batch), None) => batch.clone(),
+            (Some(batch), Some((id, epoch))) => with_producer(batch, id, epoch, sequence)?,
+        });
+        self.is_sealed = true;
         Ok(())
     }
 
@@ -102,9 +109,9 @@ impl Batch {
         self.is_in_doubt && !self.has_lost_sequence
     }
 
-    /// Discards the encoded bytes, so that the batch is encoded again with a new producer id.
+    /// Has the batch sealed again, with a new producer id.
     pub(super) fn unseal(&mut self) {
-        self.sealed = None;
+        self.is_sealed = false;
         self.is_in_sequence = false;
     }
 }

@@ -19,16 +19,16 @@ use super::transaction::Transaction;
 use crate::admin::{Cluster, KafkaError};
 use crate::outage::{Wait, WaitKind};
 
-/// The result of a record that has been acknowledged or has failed.
+/// The result of records that have been acknowledged or have failed together.
 #[derive(Debug, Clone)]
 pub struct Completion {
-    /// The record's send time and sizes.
-    pub record: Pending,
+    /// Their send times and sizes.
+    pub records: Vec<Pending>,
     /// When the outcome became known.
     pub at: Instant,
-    /// Why the record failed; `None` if it was acknowledged.
+    /// Why they failed; `None` if they were acknowledged.
     pub error: Option<KafkaError>,
-    /// Whether a record that has failed may be in the log all the same.
+    /// Whether records that have failed may be in the log all the same.
     pub is_in_doubt: bool,
 }
 
@@ -125,12 +125,14 @@ impl Producer {
     /// faster than the brokers would fill any more, and gain nothing.
     pub fn shrink_buffer(&mut self) {
         const BYTES_PER_PARTITION: usize = 16 << 10;
-        let requests = self
-            .config
-            .max_request_size
-            .saturating_mul(self.config.max_in_flight.saturating_add(3));
-        let useful = requests.saturating_add(self.leaders.len() * BYTES_PER_PARTITION);
-        self.config.buffer_memory = self.config.buffer_memory.min(useful);
+        let (config, partitions) = (&self.config, self.leaders.len());
+        // A request has one batch of each partition at most.
+        let request = (config.batch_size.saturating_mul(partitions)).min(config.max_request_size);
+        let useful = request
+            .saturating_mul(config.max_in_flight.saturating_add(2))
+            .saturating_add(config.max_request_size)
+            .saturating_add(partitions * BYTES_PER_PARTITION);
+        self.config.buffer_memory = config.buffer_memory.min(useful);
         self.accumulator.resize(&self.config);
     }
 
@@ -257,7 +259,7 @@ impl Producer {
         }
         let now = Instant::now();
         self.completions.push_back(Completion {
-            record: Pending::of(record, now),
+            records: vec![Pending::of(record, now)],
             at: now,
             error: Some(error),
             is_in_doubt: false,

@@ -56,7 +56,7 @@ impl Producer {
             if expired.batch.is_in_sequence {
                 self.on_gap();
             }
-            self.report(&expired.batch, Some(&error), now);
+            self.report(expired.batch, Some(&error), now);
         }
     }
 
@@ -247,10 +247,10 @@ impl Producer {
         };
         for (partition, batch) in batches {
             match errors.get(&partition) {
-                None => self.complete(partition, &batch, None, now),
+                None => self.complete(partition, batch, None, now),
                 // An earlier attempt has stored the batch.
                 Some(error) if error.is(ResponseError::DuplicateSequenceNumber) => {
-                    self.complete(partition, &batch, None, now);
+                    self.complete(partition, batch, None, now);
                 }
                 Some(error) => self.on_failure(partition, batch, error, now),
             }
@@ -265,7 +265,7 @@ impl Producer {
         if is_lost_sequence && !self.accumulator.is_retrying(partition) {
             if self.transaction.is_some() {
                 // Sequence numbers cannot be reset inside a transaction.
-                return self.complete(partition, &batch, Some(error), now);
+                return self.complete(partition, batch, Some(error), now);
             }
             self.on_gap();
         }
@@ -280,7 +280,7 @@ impl Producer {
             self.accumulator.on_retry(partition, batch, not_before);
         } else {
             self.on_gap();
-            self.complete(partition, &batch, Some(error), now);
+            self.complete(partition, batch, Some(error), now);
         }
     }
 
@@ -299,18 +299,12 @@ impl Producer {
         is_worthwhile && deadline.is_some_and(|deadline| now < deadline)
     }
 
-    fn complete(
-        &mut self,
-        partition: i32,
-        batch: &Batch,
-        error: Option<&KafkaError>,
-        now: Instant,
-    ) {
-        self.accumulator.on_done(partition, batch);
+    fn complete(&mut self, partition: i32, batch: Batch, error: Option<&KafkaError>, now: Instant) {
+        self.accumulator.on_done(partition, &batch);
         self.report(batch, error, now);
     }
 
-    fn report(&mut self, batch: &Batch, error: Option<&KafkaError>, now: Instant) {
+    fn report(&mut self, batch: Batch, error: Option<&KafkaError>, now: Instant) {
         let error = error.map(|error| error.clone().about_topic(&self.topic));
         if let (Some(transaction), Some(error)) = (&mut self.transaction, &error) {
             transaction.fail(error);
@@ -318,13 +312,12 @@ impl Producer {
         if error.is_none() {
             self.wait = None;
         }
-        let records = batch.records.iter();
-        self.completions.extend(records.map(|record| Completion {
-            record: *record,
+        self.completions.push_back(Completion {
+            records: batch.records,
             at: now,
-            error: error.clone(),
             is_in_doubt: error.is_some() && batch.is_in_doubt,
-        }));
+            error,
+        });
     }
 }
 

@@ -243,20 +243,18 @@ impl Work {
         };
         for completion in producer.completions() {
             let Some(error) = completion.error else {
-                self.counts.written += 1;
+                self.counts.written += completion.records.len() as u64;
                 continue;
             };
-            self.counts.failed += 1;
-            self.counts.in_doubt += u64::from(completion.is_in_doubt);
-            match self.mode {
-                Mode::Json if self.counts.failed > 1 => {}
-                Mode::Json => warn(&format!(
-                    "Line {}: {}",
-                    completion.record.number,
-                    error.in_full()
-                )),
-                _ if self.arguments.more.sync => return Err(error.into()),
-                _ => warn(&given_up(&self.arguments.topic, &completion.record, &error)),
+            for record in &completion.records {
+                self.counts.failed += 1;
+                self.counts.in_doubt += u64::from(completion.is_in_doubt);
+                match self.mode {
+                    Mode::Json if self.counts.failed > 1 => {}
+                    Mode::Json => warn(&format!("Line {}: {}", record.number, error.in_full())),
+                    _ if self.arguments.more.sync => return Err(error.into()),
+                    _ => warn(&given_up(&self.arguments.topic, record, &error)),
+                }
             }
         }
         Ok(())

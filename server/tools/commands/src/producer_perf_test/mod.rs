@@ -97,24 +97,25 @@ fn note(
     out: &mut dyn Write,
 ) -> Result<()> {
     for completion in producer.completions() {
-        if let Some(error) = completion.error {
-            warn_and_fail(&error.in_full());
-            continue;
-        }
-        let record = completion.record;
-        let latency = completion.at.saturating_duration_since(record.since);
-        let bytes = u64::try_from(record.value_bytes).unwrap_or(0);
-        let line = stats.record(latency, bytes, completion.at);
-        if let Some(line) = line {
-            writeln!(out, "{line}")?;
-            out.flush()?;
-        }
-        if let Some((since, steady)) = steady
-            && record.since >= *since
-            && let Some(line) = steady.record(latency, bytes, completion.at)
-        {
-            writeln!(out, "{line}")?;
-            out.flush()?;
+        for record in &completion.records {
+            if let Some(error) = &completion.error {
+                warn_and_fail(&error.in_full());
+                continue;
+            }
+            let latency = completion.at.saturating_duration_since(record.since);
+            let bytes = u64::try_from(record.value_bytes).unwrap_or(0);
+            let line = stats.record(latency, bytes, completion.at);
+            if let Some(line) = line {
+                writeln!(out, "{line}")?;
+                out.flush()?;
+            }
+            if let Some((since, steady)) = steady
+                && record.since >= *since
+                && let Some(line) = steady.record(latency, bytes, completion.at)
+            {
+                writeln!(out, "{line}")?;
+                out.flush()?;
+            }
         }
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! What is gathered, sent, tried again and given up, and when.
 
-use highwater_storage::record_batch::BatchHeader;
+use highwater_storage::record_batch::{BATCH_HEADER_BYTES, BatchHeader, verify_crc};
 
 use super::*;
 use crate::admin::ClientProperties;
@@ -314,6 +314,7 @@ fn sequences_begin_anew_with_a_new_id() {
         .drain(LEADER, Some((7, 0)), 10_000, now)
         .expect("built")
         .remove(0);
+    let first = batch.bytes();
     records.on_retry(0, batch, now);
     assert!(records.is_quiet());
     records.reset_sequences();
@@ -321,8 +322,10 @@ fn sequences_begin_anew_with_a_new_id() {
         .drain(LEADER, Some((8, 0)), 10_000, now)
         .expect("built");
     assert_eq!(sequences(&again), [(0, 0)]);
-    let header = BatchHeader::parse(&again[0].1.bytes()).expect("a batch");
-    assert_eq!(header.producer_id, 8);
+    let second = again[0].1.bytes();
+    assert_eq!(BatchHeader::parse(&second).expect("a batch").producer_id, 8);
+    verify_crc(&second).expect("sound");
+    assert_eq!(second[BATCH_HEADER_BYTES..], first[BATCH_HEADER_BYTES..]);
 }
 
 #[test]

@@ -140,7 +140,7 @@ pub(super) fn parse_object<'a, T: Deserialize<'a>>(text: &'a str, number: u64) -
 
 /// A string that is copied only if it has escapes.
 #[derive(Deserialize)]
-struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+pub(super) struct Text<'a>(#[serde(borrow)] pub(super) Cow<'a, str>);
 
 impl<'a> Deserialize<'a> for Line<'a> {
     fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {

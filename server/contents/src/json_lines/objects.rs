@@ -178,12 +178,17 @@ impl Objects {
 
     fn follow(&mut self, bytes: &[u8]) -> (usize, bool) {
         let object = |expects_value| State::Object { expects_value };
-        for (index, &byte) in bytes.iter().enumerate() {
-            self.state = match (self.state, byte) {
+        // Each byte of a file passes here, so the state stays in a register meanwhile.
+        let (mut state, mut index) = (self.state, 0);
+        while let Some(&byte) = bytes.get(index) {
+            state = match (state, byte) {
                 (State::String | State::Escape, b'\n') => return (index, true),
                 (State::String, b'"') => object(false),
                 (State::String, b'\\') => State::Escape,
-                (State::String | State::Escape, _) | (_, b'"') => State::String,
+                (State::String | State::Escape, _) | (_, b'"') => {
+                    index += ordinary_len(&bytes[index + 1..]);
+                    State::String
+                }
                 (state, b' ' | b'\t' | b'\r' | b'\n') => {
                     self.line_ends += u64::from(byte == b'\n');
                     state
@@ -204,9 +209,17 @@ impl Objects {
                 }
                 _ => object(matches!(byte, b':' | b',')),
             };
+            index += 1;
         }
+        self.state = state;
         (bytes.len(), false)
     }
+}
+
+/// The number of leading bytes that neither end a string nor begin an escape. Most strings are too short for `memchr`.
+fn ordinary_len(string: &[u8]) -> usize {
+    let is_special = |byte: &u8| matches!(byte, b'"' | b'\\' | b'\n');
+    string.iter().position(is_special).unwrap_or(string.len())
 }
 
 fn contents_of(object: &[u8]) -> Option<Contents> {

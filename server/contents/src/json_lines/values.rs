@@ -12,15 +12,16 @@ pub(super) fn line<'a>(text: &'a str, number: u64, target: &Target) -> Result<Li
     if let Some(separator) = &target.options.key_separator {
         return split(text, separator, target);
     }
-    IgnoredAny = parse_object(text, number)?;
     let mut line = Line {
         value: of_json(text, Part::Value, target),
         ..Line::default()
     };
     if let Some(path) = &target.options.key_field {
-        let key =
-            member(text, path).with_context(|| format!("the key's field `{path}` is missing"))?;
+        let key = member(&parse_object(text, number)?, path)
+            .with_context(|| format!("the key's field `{path}` is missing"))?;
         line.key = of_json(key, Part::Key, target);
+    } else {
+        IgnoredAny = parse_object(text, number)?;
     }
     ensure!(
         line.key.content.is_some() || !target.is_compacted,
@@ -31,12 +32,11 @@ pub(super) fn line<'a>(text: &'a str, number: u64, target: &Target) -> Result<Li
 }
 
 /// A field whose own name has dots goes before a nested one.
-fn member<'a>(json: &'a str, path: &str) -> Option<&'a str> {
-    let Object(members) = Object::parse(json)?;
+fn member<'a>(Object(members): &Object<'a>, path: &str) -> Option<&'a str> {
     let find = |wanted: &str| Some(members.iter().rfind(|(name, _)| name == wanted)?.1);
     find(path).or_else(|| {
         let (outer, inner) = path.split_once('.')?;
-        member(find(outer)?, inner)
+        member(&Object::parse(find(outer)?)?, inner)
     })
 }
 

@@ -1,5 +1,6 @@
 //! Reads the timestamps and headers of other tools.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -13,6 +14,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 use super::shapes::Tool;
+use crate::json_lines::line::Text;
 
 /// The key in AWS's sample events has trailing bits.
 const BASE64: GeneralPurpose =
@@ -21,12 +23,11 @@ const BASE64: GeneralPurpose =
 pub(super) type Header = (Vec<u8>, Option<Vec<u8>>);
 
 /// The members of an object, in their order and with their JSON.
-pub(crate) struct Object<'a>(pub(crate) Vec<(String, &'a str)>);
+pub(crate) struct Object<'a>(pub(crate) Vec<(Cow<'a, str>, &'a str)>);
 
 impl<'a> Object<'a> {
     pub(crate) fn parse(json: &'a str) -> Option<Self> {
-        let mut json = serde_json::Deserializer::from_str(json);
-        json.deserialize_map(Object(Vec::new())).ok()
+        Self::deserialize(&mut serde_json::Deserializer::from_str(json)).ok()
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
@@ -49,6 +50,12 @@ impl<'a> Object<'a> {
     }
 }
 
+impl<'a> Deserialize<'a> for Object<'a> {
+    fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Object(Vec::new()))
+    }
+}
+
 impl<'a> Visitor<'a> for Object<'a> {
     type Value = Self;
 
@@ -57,7 +64,7 @@ impl<'a> Visitor<'a> for Object<'a> {
     }
 
     fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<Self, A::Error> {
-        while let Some((name, json)) = map.next_entry::<String, &RawValue>()? {
+        while let Some((Text(name), json)) = map.next_entry::<_, &RawValue>()? {
             self.0.push((name, json.get()));
         }
         Ok(self)
@@ -121,7 +128,7 @@ pub(super) fn headers(tool: Tool, json: &str) -> Result<Vec<Header>> {
         for (name, values) in members {
             // kcat can list all values of a name.
             for value in array(values).unwrap_or_else(|| vec![values]) {
-                headers.push((name.clone().into_bytes(), text(value)?));
+                headers.push((name.as_bytes().to_vec(), text(value)?));
             }
         }
         return Ok(headers);

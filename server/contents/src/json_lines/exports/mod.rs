@@ -12,6 +12,8 @@ mod shapes;
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
+
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
@@ -92,7 +94,7 @@ fn fits(shape: &Shape, record: &Object<'_>) -> bool {
 fn shape_of(record: &Object<'_>) -> Option<&'static Shape> {
     // rpk leaves out whatever is null or empty, so with anything else this is our own line with a mistake.
     let is_of_rpk =
-        |(name, json): &(String, &str)| RPK.knows(name) && !["null", "[]"].contains(json);
+        |(name, json): &(Cow<'_, str>, &str)| RPK.knows(name) && !["null", "[]"].contains(json);
     let rpk = || (fits(&RPK, record) && record.0.iter().all(is_of_rpk)).then_some(&RPK);
     SHAPES.iter().find(|it| fits(it, record)).or_else(rpk)
 }

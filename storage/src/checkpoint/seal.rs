@@ -1,11 +1,12 @@
-//! A checksum in Kafka's text files, which have no field for one.
+//! A checksum in Kafka's text files, which have no field for one, and in Highwater's own.
 //!
-//! It is white space at the end of the last line, which Apache Kafka and earlier releases skip: a tab, and then a space
-//! or a tab for each bit of the CRC-32C of all that precedes. It is replaced together with the text, so it is never
-//! stale. A file without it counts as unchecked.
+//! It is white space at the end of the last line, which Apache Kafka skips: a tab, and then a space or a tab for each
+//! bit of the CRC-32C of all that precedes. It is replaced together with the text, so it is never stale. A file without
+//! it counts as unchecked.
 
 use std::path::Path;
 
+use super::file::{Durability, read_text, write_atomically};
 use crate::errors::StorageError;
 
 const BITS: usize = 32;
@@ -43,5 +44,35 @@ pub(super) fn check_seal(path: &Path, text: &str) -> Result<bool, StorageError> 
             Err(StorageError::corrupt(path, "the checksum does not match"))
         }
         _ => Ok(false),
+    }
+}
+
+/// Durably makes `lines` with their checksum the file `name` in `dir`.
+pub(crate) fn write_sealed(dir: &Path, name: &str, lines: &str) -> Result<(), StorageError> {
+    write_atomically(dir, name, &seal(lines), Durability::Synced)
+}
+
+/// What `parse` makes of the lines of a [sealed file](write_sealed), which it gets without the last line break. `None`
+/// if the file is absent or damaged.
+pub(crate) fn read_sealed<T>(
+    path: &Path,
+    parse: impl FnOnce(&str) -> Option<T>,
+) -> Result<Option<T>, StorageError> {
+    let parse = |text: String| {
+        let lines = if check_seal(path, &text)? {
+            Some(text.trim_end())
+        } else {
+            // A tab is what is left of a checksum.
+            text.strip_suffix('\n').filter(|it| !it.contains('\t'))
+        };
+        let parsed = lines.and_then(parse);
+        parsed.ok_or_else(|| StorageError::corrupt(path, "a line is invalid"))
+    };
+    match read_text(path).and_then(|text| text.map(parse).transpose()) {
+        Err(error @ StorageError::Corrupt { .. }) => {
+            tracing::warn!(%error, "a file is damaged, and is not believed");
+            Ok(None)
+        }
+        read => read,
     }
 }

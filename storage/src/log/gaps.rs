@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 
 use super::listing::{GAPS, Listing};
 use super::{Log, Rewrites};
-use crate::checkpoint::{Durability, read_text, write_atomically};
+use crate::checkpoint::{read_sealed, write_sealed};
 use crate::errors::StorageError;
 use crate::segment::list::SegmentList;
 
@@ -41,14 +41,9 @@ impl Gaps {
         Ok(gaps.filter(|gaps| cleaner_offset <= Some(gaps.rewritten_below)))
     }
 
-    /// What the `gaps` file in `dir` says: no gaps if it is absent, and `None` if it is damaged.
+    /// What the `gaps` file in `dir` says; `None` if it is absent or damaged.
     fn read_file(dir: &Path) -> Result<Option<Self>, StorageError> {
-        match read_text(&dir.join(GAPS)) {
-            Ok(None) => Ok(Some(Self::default())),
-            Ok(Some(text)) => Ok(Self::parse(&text)),
-            Err(StorageError::Corrupt { .. }) => Ok(None),
-            Err(error) => Err(error),
-        }
+        read_sealed(&dir.join(GAPS), Self::parse)
     }
 
     /// Whether a listed gap cannot be one of a log whose segments have the offset ranges `extents`: it holds a whole
@@ -114,7 +109,7 @@ impl Gaps {
     /// Durably makes this the `gaps` file in `dir`.
     pub(super) fn write(&self, dir: &Path) -> Result<(), StorageError> {
         let text = format!("{}\n{}", self.rewritten_below, format_ranges(&self.ranges));
-        write_atomically(dir, GAPS, text.as_bytes(), Durability::Synced)
+        write_sealed(dir, GAPS, &text)
     }
 }
 

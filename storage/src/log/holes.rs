@@ -24,7 +24,7 @@ use highwater_host::fs;
 use super::Log;
 use super::gaps::{Gaps, format_ranges, parse_range};
 use super::listing::{HOLES, Listing, remove};
-use crate::checkpoint::{Durability, read_leader_epochs, read_text, write_atomically};
+use crate::checkpoint::{read_leader_epochs, read_sealed, write_sealed};
 use crate::errors::{ReadError, StorageError};
 use crate::log_config::LogConfig;
 use crate::log_dir::LogDir;
@@ -196,11 +196,10 @@ fn first_epoch_offset(dir: &Path) -> Result<Option<i64>, StorageError> {
 /// in sync without those records.
 fn read_holes(dir: &Path) -> Result<Vec<Range<i64>>, StorageError> {
     let path = dir.join(HOLES);
-    let text = read_text(&path)?.unwrap_or_default();
-    let holes: Option<Vec<_>> = text.lines().map(parse_range).collect();
+    let holes = read_sealed(&path, |text| text.split('\n').map(parse_range).collect())?;
     let reason = "the file does not say which records this replica has lost. Move the partition's folder away to have \
                   it copied from the leader, or remove this file to continue with the records that are here";
-    (holes.filter(|holes| !holes.is_empty())).ok_or_else(|| StorageError::corrupt(path, reason))
+    holes.ok_or_else(|| StorageError::corrupt(path, reason))
 }
 
 /// Merges the holes (offset ranges that the log has lost) that this start has `found` with those in the `holes` file,
@@ -230,7 +229,7 @@ pub(super) fn remember_holes(
         if listing.has_holes {
             remove(&dir.join(HOLES))?;
         }
-    } else if let Err(error) = write_atomically(dir, HOLES, text.as_bytes(), Durability::Synced) {
+    } else if let Err(error) = write_sealed(dir, HOLES, &text) {
         // A failed write must not keep the log from being read, as on a full disk.
         tracing::warn!(
             %error,

@@ -23,7 +23,7 @@ use super::listing::{
     Listing, OUTDATED_LOG, OUTDATED_LOG_BEGUN, OUTDATED_LOG_SUFFIX, OUTDATED_SUFFIX, remove,
 };
 use super::truncated::limit_truncated_files;
-use crate::checkpoint::{Durability, read_text, write_atomically};
+use crate::checkpoint::{read_sealed, write_sealed};
 use crate::errors::StorageError;
 use crate::mapped_file::check_spare_descriptors;
 use crate::producer_state::snapshot_file::list_snapshots;
@@ -45,11 +45,8 @@ pub struct OutdatedLog {
 
 impl OutdatedLog {
     /// `None` if the file is absent or damaged.
-    fn read(path: &Path) -> Result<Option<Self>, StorageError> {
-        match read_text(path) {
-            Err(StorageError::Corrupt { .. }) => Ok(None),
-            text => Ok(text?.as_deref().and_then(Self::parse)),
-        }
+    pub(super) fn read(path: &Path) -> Result<Option<Self>, StorageError> {
+        read_sealed(path, Self::parse)
     }
 
     fn parse(text: &str) -> Option<Self> {
@@ -84,7 +81,7 @@ impl OutdatedLog {
             .iter()
             .flat_map(|(epoch, start)| [epoch.0.into(), *start]);
         let text = line(&offsets) + &line(&Vec::from_iter(epochs)) + &line(&self.base_offsets);
-        write_atomically(dir, name, text.as_bytes(), Durability::Synced)
+        write_sealed(dir, name, &text)
     }
 }
 

@@ -12,7 +12,7 @@ use highwater_host::{aside, random};
 
 use super::Log;
 use super::listing::REMOVALS;
-use crate::checkpoint::{Durability, read_text, write_atomically};
+use crate::checkpoint::{read_sealed, write_sealed};
 use crate::errors::StorageError;
 
 /// The tombstones and markers that a log lacks.
@@ -30,7 +30,7 @@ impl Removals {
     pub const NO_VERSION: u64 = 0;
 
     fn parse(text: &str) -> Option<Self> {
-        let fields = Vec::from_iter(text.strip_suffix('\n')?.split(' '));
+        let fields = Vec::from_iter(text.split(' '));
         let ([below, version], source) = fields.split_first_chunk()?;
         Some(Self {
             below: below.parse().ok()?,
@@ -51,7 +51,7 @@ impl Removals {
         let source = (self.source)
             .map(|it| format!(" {} {} {}", it.version, it.from_offset, it.clean_below));
         let source = source.unwrap_or_default();
-        format!("{} {}{source}\n", self.below, self.version)
+        format!("{} {}{source}", self.below, self.version)
     }
 }
 
@@ -163,19 +163,14 @@ impl Log {
             version: new_version(),
             source,
         };
-        let (dir, text) = (&self.location().dir, removals.format());
-        write_atomically(dir, REMOVALS, text.as_bytes(), Durability::Synced)?;
+        write_sealed(&self.location().dir, REMOVALS, &removals.format())?;
         Ok(removals)
     }
 
     /// Reads the file, while the log is opened. If it is damaged, anything committed may have been removed.
     pub(super) fn load_removals(&self) -> Result<(), StorageError> {
         let path = self.location().dir.join(REMOVALS);
-        let found = match read_text(&path) {
-            Err(StorageError::Corrupt { .. }) => None,
-            text => text?.as_deref().and_then(Removals::parse),
-        };
-        let removals = match found {
+        let removals = match read_sealed(&path, Removals::parse)? {
             Some(removals) => removals,
             None => {
                 tracing::warn!(

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use super::Log;
 use super::listing::{Listing, RESTORED};
 use super::lost_markers::is_stand_in_marker;
-use crate::checkpoint::{Durability, read_text, write_atomically};
+use crate::checkpoint::{read_sealed, write_sealed};
 use crate::errors::{ReadError, StorageError};
 use crate::record_batch::Batches;
 
@@ -50,17 +50,9 @@ impl Log {
                 "a lost segment is back. Replicas that have copied this log meanwhile lack its records, and copy the log \
                  again once this broker is the leader"
             );
-            write_atomically(
-                &dir,
-                RESTORED,
-                format!("{offset}\n").as_bytes(),
-                Durability::Synced,
-            )?;
+            write_sealed(&dir, RESTORED, &offset.to_string())?;
         } else if listing.has_restored {
-            offset = match read_text(&dir.join(RESTORED)) {
-                Err(StorageError::Corrupt { .. }) => None,
-                text => text?.and_then(|text| text.trim_end().parse().ok()),
-            };
+            offset = read_sealed(&dir.join(RESTORED), |line| line.parse().ok())?;
         }
         self.restored_offset
             .store(offset.unwrap_or(-1), Ordering::Relaxed);

@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 
 use super::Log;
 use super::listing::{Listing, WHOLE_FROM};
-use crate::checkpoint::{Durability, read_text, write_atomically};
+use crate::checkpoint::{read_sealed, write_sealed};
 use crate::errors::StorageError;
 
 impl Log {
@@ -34,8 +34,7 @@ impl Log {
     /// As [`Log::raise_whole_from`], for a caller that holds the rewriting lock.
     pub(super) fn raise_whole_from_locked(&self, offset: i64) -> Result<(), StorageError> {
         if offset > self.whole_from() {
-            let (dir, text) = (&self.location().dir, format!("{offset}\n"));
-            write_atomically(dir, WHOLE_FROM, text.as_bytes(), Durability::Synced)?;
+            write_sealed(&self.location().dir, WHOLE_FROM, &offset.to_string())?;
             self.whole_from.store(offset, Ordering::SeqCst);
         }
         Ok(())
@@ -53,10 +52,10 @@ impl Log {
 
     /// Reads the file while the log is opened, after its outdated log was found.
     pub(super) fn load_whole_from(&self, listing: &Listing) -> Result<(), StorageError> {
-        let read = || read_text(&self.location().dir.join(WHOLE_FROM));
-        let found = match listing.has_whole_from.then(read) {
-            None | Some(Err(StorageError::Corrupt { .. })) => None,
-            Some(text) => text?.and_then(|text| text.strip_suffix('\n')?.parse().ok()),
+        let found = if listing.has_whole_from {
+            read_sealed(&self.dir().join(WHOLE_FROM), |line| line.parse().ok())?
+        } else {
+            None
         };
         let assumed = (self.outdated_log()).map_or(self.log_end_offset(), |old| old.needed_below);
         self.whole_from

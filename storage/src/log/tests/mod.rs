@@ -30,6 +30,7 @@ mod retries;
 mod shortening;
 mod slow_disk;
 mod stale_gaps;
+mod state_files;
 mod synced_names;
 mod together;
 mod transactions;

@@ -221,6 +221,11 @@ fn a_log_whose_list_of_holes_is_damaged_stays_offline_and_keeps_the_list() {
         let logs = start_manager(root.path(), &LogConfig::default());
         let hole = logs.get(&name).map(|log| log.first_hole());
         assert_eq!(hole, (text == "3 6\n").then_some(Some(3..6)));
-        assert_eq!(std::fs::read_to_string(path).expect("kept"), text);
+        let kept = std::fs::read_to_string(path).expect("kept");
+        match hole {
+            // It has gained a checksum.
+            Some(_) => assert_eq!(kept.trim_end(), "3 6"),
+            None => assert_eq!(kept, text),
+        }
     }
 }

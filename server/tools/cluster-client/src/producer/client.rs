@@ -125,14 +125,12 @@ impl Producer {
     /// faster than the brokers would fill any more, and gain nothing.
     pub fn shrink_buffer(&mut self) {
         const BYTES_PER_PARTITION: usize = 16 << 10;
-        let (config, partitions) = (&self.config, self.leaders.len());
-        // A request has one batch of each partition at most.
-        let request = (config.batch_size.saturating_mul(partitions)).min(config.max_request_size);
-        let useful = request
-            .saturating_mul(config.max_in_flight.saturating_add(2))
-            .saturating_add(config.max_request_size)
-            .saturating_add(partitions * BYTES_PER_PARTITION);
-        self.config.buffer_memory = config.buffer_memory.min(useful);
+        let requests = self
+            .config
+            .max_request_size
+            .saturating_mul(self.config.max_in_flight.saturating_add(3));
+        let useful = requests.saturating_add(self.leaders.len() * BYTES_PER_PARTITION);
+        self.config.buffer_memory = self.config.buffer_memory.min(useful);
         self.accumulator.resize(&self.config);
     }
 

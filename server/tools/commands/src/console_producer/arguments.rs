@@ -86,7 +86,7 @@ pub(super) struct MoreArguments {
 
     /// Size in bytes of the buffer for unsent records
     #[arg(long, value_name = "BYTES")]
-    pub(super) max_memory_bytes: Option<i64>,
+    max_memory_bytes: Option<i64>,
 
     /// Not supported: metadata is refreshed when a leader changes, not periodically
     #[arg(long, value_name = "MS")]

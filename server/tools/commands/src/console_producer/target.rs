@@ -116,20 +116,24 @@ impl Work {
             now_ms(),
         );
         self.fit_batches(&mut producer, &configs);
-        self.fit_buffer(&mut producer);
         self.producer = Some(producer);
         Ok(())
     }
 
     /// Fits the buffer to the topic, and the size of batches too if its limit can be found out.
     pub(super) async fn fit_to_topic(&self, producer: &mut Producer) {
+        if ["buffer.memory", "batch.size"]
+            .iter()
+            .all(|key| self.properties.get(key).is_none())
+        {
+            producer.shrink_buffer();
+        }
         let topic = &self.arguments.topic;
         if !lacks(producer.cluster(), topic, DESCRIBE_CONFIGS).await
             && let Ok(Ok(Some(configs))) = timeout(CHECK_TIMEOUT, configs(producer, topic)).await
         {
             self.fit_batches(producer, &configs);
         }
-        self.fit_buffer(producer);
     }
 
     fn fit_batches(&self, producer: &mut Producer, configs: &[(String, String)]) {
@@ -139,15 +143,6 @@ impl Work {
         {
             // Compression can make a batch larger.
             producer.resize_batches(BATCH_BYTES.min(limit / 2));
-        }
-    }
-
-    /// Call it when the size of batches is settled.
-    fn fit_buffer(&self, producer: &mut Producer) {
-        let is_chosen = self.arguments.more.max_memory_bytes.is_some()
-            || self.properties.given("buffer.memory").next().is_some();
-        if !is_chosen && self.properties.get("batch.size").is_none() {
-            producer.shrink_buffer();
         }
     }
 }

@@ -504,6 +504,7 @@ impl OpenLog {
             mark,
             log_start_offset,
             end_offset: log_end_offset,
+            log_end_offset,
             high_watermark,
             now_ms: self.now_ms,
         };

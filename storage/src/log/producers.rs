@@ -135,7 +135,10 @@ impl Log {
         if self.has_no_producers() || snapshot_file::sync_snapshot(dir, end_offset).is_ok() {
             return Ok(());
         }
-        let replay = Replay::to_the_end(dir, end_offset - 1);
+        let replay = Replay {
+            end_offset,
+            ..Replay::to_the_end(dir, end_offset - 1)
+        };
         let mut producers = ProducerStateManager::new(self.topic_partition.clone());
         let segments = SegmentList::new(gone.to_vec());
         Self::rebuild_producers(&mut producers, &segments, &replay, |_, _| {})?;
@@ -384,8 +387,9 @@ pub(super) struct Replay<'a> {
     /// A recovery mark, whose producers are used in place of any snapshot.
     pub(super) mark: Option<&'a RecoveryMark>,
     pub(super) log_start_offset: i64,
-    /// Snapshots beyond it are removed.
     pub(super) end_offset: i64,
+    /// Snapshots beyond it are removed.
+    pub(super) log_end_offset: i64,
     /// The transactions that end below it are not remembered.
     pub(super) high_watermark: i64,
     pub(super) now_ms: i64,
@@ -401,6 +405,7 @@ impl<'a> Replay<'a> {
             mark: None,
             log_start_offset: 0,
             end_offset: i64::MAX,
+            log_end_offset: i64::MAX,
             high_watermark: i64::MAX,
             now_ms: 0,
         }
@@ -421,7 +426,7 @@ fn load_snapshot(
         Vec::new()
     };
     for (offset, path) in snapshots.into_iter().rev() {
-        if offset > replay.end_offset {
+        if offset > replay.log_end_offset {
             // This snapshot covers truncated batches. It must be durably gone before others take their offsets.
             remove(&path)?;
             fs::sync_dir(replay.dir)

@@ -243,6 +243,7 @@ impl Log {
             mark: None,
             log_start_offset: self.log_start_offset(),
             end_offset,
+            log_end_offset: end_offset,
             high_watermark: self.high_watermark(),
             now_ms: highwater_host::clock::now_ms(),
         };

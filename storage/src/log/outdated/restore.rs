@@ -185,6 +185,7 @@ impl Log {
             mark: None,
             log_start_offset: start_offset,
             end_offset,
+            log_end_offset: end_offset,
             high_watermark: end_offset,
             now_ms,
             // The next retention check forgets expired producers.

@@ -7,6 +7,7 @@ use super::transactions::{ABORT, end, write};
 use super::*;
 use crate::TxnCheck;
 use crate::checkpoint::PARTITION_METADATA;
+use crate::producer_state::snapshot_file::{read_snapshot, snapshot_offset};
 use crate::types::TopicId;
 
 fn filled() -> (FaultyDisk, Fixture, Log) {
@@ -81,6 +82,25 @@ fn retention_syncs_the_snapshot_that_outlives_the_batches_of_its_producers() {
         drop(log);
         assert_eq!(fixture.open_after_crash(0).last_sequence(7, 0), Some(0));
     }
+}
+
+#[test]
+fn a_rebuilt_snapshot_keeps_a_transaction_open_whose_batches_were_deleted_earlier() {
+    let fixture = Fixture::new(small_segments());
+    let log = fixture.open();
+    write(&log, (7, 0), 0, 1, TxnCheck::default()).expect("appended");
+    fill(&log, 35);
+    let snapshots = files(&fixture.dir(), ".snapshot");
+    std::fs::write(&snapshots[1], []).expect("emptied");
+    for snapshot in &snapshots[..2] {
+        let name = snapshot.file_name().and_then(|it| it.to_str());
+        let offset = name.and_then(snapshot_offset).expect("an offset");
+        log.increment_log_start_offset(offset).expect("moved");
+        assert!(log.enforce_retention(NOW_MS).expect("deleted"));
+    }
+    let rebuilt = read_snapshot(&snapshots[1]).expect("rebuilt");
+    assert_eq!(rebuilt.entries[0].current_txn_first_offset, 0);
+    assert_eq!(files(&fixture.dir(), ".snapshot"), snapshots[1..]);
 }
 
 #[test]

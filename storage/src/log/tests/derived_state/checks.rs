@@ -52,6 +52,7 @@ impl Run {
                 mark: None,
                 log_start_offset: self.start_offset,
                 end_offset: self.log.log_end_offset(),
+                log_end_offset: self.log.log_end_offset(),
                 high_watermark: 0,
                 now_ms: self.now_ms,
             };

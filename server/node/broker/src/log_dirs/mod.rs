@@ -21,6 +21,9 @@ pub use invented_id::{keep_cluster_id, may_replace_cluster_id, open_for_node};
 pub use lost_identity::{find_without_identity, restore_identity};
 pub use separate::read_log_directory_ids;
 
+const WRONG_ID_HINT: &str =
+    "Correct the settings. Only if its meta.properties is damaged, correct the id there";
+
 #[derive(Debug, thiserror::Error)]
 pub enum LogDirError {
     /// Locking, reading or writing one failed.
@@ -49,7 +52,7 @@ pub enum LogDirError {
         example: String,
     },
     /// Another node of the cluster wrote it.
-    #[error("{path} belongs to node {found}, but node.id is {expected}", path = path.display())]
+    #[error("{path} belongs to node {found}, but node.id is {expected}. {WRONG_ID_HINT}", path = path.display())]
     OtherNode {
         path: PathBuf,
         /// The id in `meta.properties`.
@@ -58,7 +61,8 @@ pub enum LogDirError {
         expected: i32,
     },
     /// It is part of another cluster than the one asked for, or than the other directories.
-    #[error("{path} belongs to cluster {found}, but {expected_by} is of cluster {expected}", path = path.display())]
+    #[error("{path} belongs to cluster {found}, but {expected_by} is of cluster {expected}. {WRONG_ID_HINT}",
+        path = path.display())]
     OtherCluster {
         path: PathBuf,
         /// The id in its `meta.properties`.

@@ -46,7 +46,10 @@ fn the_cluster_id_is_that_of_the_directories_or_a_new_one() {
 #[test]
 fn directories_of_others_are_refused() {
     let error = agree_on(&[properties(CLUSTER, 2)], None).expect_err("another node");
-    assert_eq!(error, "/d0 belongs to node 2, but node.id is 1");
+    assert_eq!(
+        error,
+        format!("/d0 belongs to node 2, but node.id is 1. {WRONG_ID_HINT}")
+    );
     let error =
         agree_on(&[properties(CLUSTER, 1)], Some(OTHER_CLUSTER)).expect_err("another cluster");
     assert!(
@@ -57,7 +60,9 @@ fn directories_of_others_are_refused() {
     let error = agree_on(&two, None).expect_err("two clusters");
     assert_eq!(
         error,
-        "/d2 belongs to cluster h9Gwjcn--cl2dE55KELh3A, but /d0 is of cluster 5L6g3nShT-eMCtK--X86sw"
+        format!(
+            "/d2 belongs to cluster h9Gwjcn--cl2dE55KELh3A, but /d0 is of cluster 5L6g3nShT-eMCtK--X86sw. {WRONG_ID_HINT}"
+        )
     );
     let copy = properties(CLUSTER, 1);
     let error = agree_on(&[copy.clone(), copy], None).expect_err("a copy");

@@ -83,6 +83,7 @@ mod upkeep;
 
 pub use checkpoint::file as small_file;
 pub use checkpoint::file::Durability;
+pub use checkpoint::{check_seal, seal};
 pub use errors::{AppendError, ReadError, RecordError, RecordErrorKind, StorageError};
 pub use highwater_host::read_errors::{check_intact, write_intact};
 pub use highwater_types::Room;

@@ -10,11 +10,11 @@ use crate::support::{LONG, elect_preferred, fetch, produce, produce_all};
 
 const ALL: [i32; 3] = [1, 2, 3];
 
-fn prices() -> Vec<String> {
+pub(crate) fn prices() -> Vec<String> {
     (1000..1010).map(|it| format!("{it} cents")).collect()
 }
 
-fn fill(cluster: &Cluster, topic: &str, replicas: &[i32]) {
+pub(crate) fn fill(cluster: &Cluster, topic: &str, replicas: &[i32]) {
     cluster.create_topic(topic, &[replicas], &[]);
     let mut connection = cluster.connect(replicas[0]).unwrap();
     for price in prices() {
@@ -51,7 +51,7 @@ fn restart_with_damage(cluster: &mut Cluster, places: &[(i32, &str, usize)]) {
 }
 
 /// The exit status and all output of `highwater TOOL ARGS`.
-fn run(cluster: &Cluster, tool: &str, args: &[&str]) -> (i32, String) {
+pub(crate) fn run(cluster: &Cluster, tool: &str, args: &[&str]) -> (i32, String) {
     let bootstrap = cluster.bootstrap();
     let run = own_tools::run(tool, &[args, &["-b", &bootstrap]].concat(), b"").unwrap();
     (run.status, run.out + &run.err)

@@ -11,6 +11,7 @@ mod compaction;
 mod controller_quorum;
 mod controller_requests;
 mod damage;
+mod damaged_files;
 mod dead_letters;
 mod deleted_records;
 mod disks;

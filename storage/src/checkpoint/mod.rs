@@ -28,4 +28,5 @@ pub(crate) use offset_checkpoint::{
 pub(crate) use partition_metadata::{
     PARTITION_METADATA, read_partition_metadata, write_partition_metadata,
 };
+pub use seal::{check_seal, seal};
 pub(crate) use seal::{read_sealed, write_sealed};

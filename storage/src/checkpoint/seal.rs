@@ -1,6 +1,6 @@
 //! A checksum in Kafka's text files, which have no field for one, and in Highwater's own.
 //!
-//! It is white space at the end of the last line, which Apache Kafka skips: a tab, and then a space or a tab for each
+//! It is white space at the end of the last line, which Apache Kafka and JSON parsers skip: a tab, and then a space or a tab for each
 //! bit of the CRC-32C of all that precedes. It is replaced together with the text, so it is never stale. A file without
 //! it counts as unchecked.
 
@@ -17,7 +17,7 @@ fn marks_of(text: &[u8]) -> [u8; BITS] {
 }
 
 /// Ends the last of `lines` with the checksum and a line break.
-pub(super) fn seal(lines: &str) -> Vec<u8> {
+pub fn seal(lines: &str) -> Vec<u8> {
     // Unlike a space, a tab cannot turn into a digit by one bit.
     let mut text = format!("{}\t", lines.trim_end()).into_bytes();
     text.extend(marks_of(&text));
@@ -36,7 +36,7 @@ pub(super) fn seal_entries(text: String) -> Vec<u8> {
 }
 
 /// Returns whether `text`, which was read from `path`, has a checksum. Fails if that does not match.
-pub(super) fn check_seal(path: &Path, text: &str) -> Result<bool, StorageError> {
+pub fn check_seal(path: &Path, text: &str) -> Result<bool, StorageError> {
     let line = text.as_bytes().strip_suffix(b"\n");
     match line.and_then(<[u8]>::split_last_chunk::<BITS>) {
         Some((sealed, marks)) if *marks == marks_of(sealed) => Ok(true),

@@ -30,6 +30,9 @@ const MAX_RECORD_BYTES: usize = 256 << 20;
 const RESERVE_STEP_BYTES: u64 = 64 << 10;
 
 pub(super) const LOG_FILE: &str = highwater_storage::log_manager::QUORUM_LOG;
+/// What to do about a damaged file without which a voter may have forgotten what it has promised.
+pub(super) const DAMAGED_VOTER_HINT: &str = "If a majority of the controllers runs without this one, move its folder \
+    away, and it joins them as a new voter. Otherwise see `highwater recover-metadata --help`";
 
 /// Where a record is in the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -263,9 +266,8 @@ impl LogFile {
                 && crc == checksum(durable, content)
             {
                 return Err(self.corrupt(format!(
-                    "the record at byte {} is damaged, although it was complete when later records were written. If a \
-                     majority of the controllers runs without this one, move its folder away, and it joins them as a new \
-                     voter. Otherwise see `highwater recover-metadata --help`",
+                    "the record at byte {} is damaged, although it was complete when later records were written. \
+                     {DAMAGED_VOTER_HINT}",
                     self.end
                 )));
             }

@@ -48,9 +48,13 @@ pub fn mark_rebuilt(dir: &Path, id: &SnapshotId) -> Result<(), MetadataError> {
     meta.write(dir)
 }
 
-/// Whether `replica` holds a snapshot that `recover-metadata` has rebuilt, and no record after it.
+/// Whether `replica` holds a snapshot that `recover-metadata` has rebuilt, and no record after it. If the snapshot's
+/// description is damaged, it has to be rebuilt again.
 pub fn is_rebuilt(replica: &MetadataReplica) -> Result<bool, MetadataError> {
-    Ok(rebuilt_meta(replica)?.is_some())
+    match rebuilt_meta(replica) {
+        Err(MetadataError::Corrupt { .. }) => Ok(false),
+        meta => Ok(meta?.is_some()),
+    }
 }
 
 /// The description of the snapshot of `replica`, if it is a rebuilt one and no record follows it.

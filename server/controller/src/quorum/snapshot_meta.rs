@@ -1,19 +1,19 @@
 //! The file `quorum-snapshot`, with Raft's description of the newest metadata snapshot. The snapshot itself is in
 //! Kafka's format, which has no place for a log id or a membership.
 
-use std::io::ErrorKind;
 use std::path::Path;
 
-use highwater_host::fs;
-use highwater_storage::StorageError;
+use highwater_storage::{check_seal, seal};
 use openraft::SnapshotMeta;
 use serde::{Deserialize, Serialize};
 
+use super::log_file::DAMAGED_VOTER_HINT;
 use super::log_record::AppliedState;
 use super::member::{DetailsById, Member, StoredMembership, details_of, restore_stored};
 use super::types::LogId;
 use crate::metadata::snapshot::write_durably;
 use crate::metadata::{MetadataError, SnapshotId};
+use crate::text_file::read_text;
 
 const FILE_NAME: &str = "quorum-snapshot";
 
@@ -68,34 +68,35 @@ impl SnapshotMetaFile {
         })
     }
 
-    /// Reads the file; `None` when there is none.
+    /// Reads the file; `None` when there is none. Fails if it is damaged: with a wrong log id, this node could win an
+    /// election without the committed entries.
     pub(super) fn read(dir: &Path) -> Result<Option<Self>, MetadataError> {
         let path = dir.join(FILE_NAME);
-        let text = match fs::read(&path) {
-            Ok(text) => text,
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(StorageError::io("read", &path, error).into()),
-        };
-        let meta = serde_json::from_slice(&text).and_then(|file: serde_json::Value| {
-            let mut meta = Self::deserialize(&file)?;
-            // Earlier releases neither write nor read this field.
-            let members = Option::<DetailsById>::deserialize(&file["members"])?;
-            restore_stored(&mut meta.membership, members.unwrap_or_default());
-            Ok(meta)
-        });
-        meta.map(Some)
-            .map_err(|error| MetadataError::corrupt(&path, error.to_string()))
+        read_text(&path, |text| {
+            let checked = check_seal(&path, text).map_err(|_| "the checksum does not match".into());
+            let meta = checked.and_then(|_| Self::parse(text).map_err(|error| error.to_string()));
+            meta.map_err(|reason| format!("the file is damaged: {reason}. {DAMAGED_VOTER_HINT}"))
+        })
     }
 
-    /// Writes the file, whole or not at all.
+    fn parse(text: &str) -> serde_json::Result<Self> {
+        let file: serde_json::Value = serde_json::from_str(text)?;
+        let mut meta = Self::deserialize(&file)?;
+        // Earlier releases neither write nor read this field.
+        let members = Option::<DetailsById>::deserialize(&file["members"])?;
+        restore_stored(&mut meta.membership, members.unwrap_or_default());
+        Ok(meta)
+    }
+
+    /// Writes the file with a checksum, whole or not at all.
     pub(super) fn write(&self, dir: &Path) -> Result<(), MetadataError> {
         let path = dir.join(FILE_NAME);
         let text = serde_json::to_value(self).and_then(|mut file| {
             file["members"] = serde_json::to_value(details_of(self.membership.membership()))?;
-            serde_json::to_vec(&file)
+            Ok(file.to_string())
         });
         let text = text.map_err(|error| MetadataError::corrupt(&path, error.to_string()))?;
-        write_durably(&path, "tmp", &text)
+        write_durably(&path, "tmp", &seal(&text))
     }
 }
 
@@ -107,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_details_of_members_are_read_back() {
+    fn the_details_of_members_are_read_back_and_no_flipped_bit_is_believed() {
         let details = Details {
             address: ("one".to_owned(), 9093),
             directory_id: [1; 16],
@@ -124,7 +125,18 @@ mod tests {
         meta.write(dir.path()).expect("written");
         assert_eq!(
             SnapshotMetaFile::read(dir.path()).expect("read"),
-            Some(meta)
+            Some(meta.clone())
         );
+        let path = dir.path().join(FILE_NAME);
+        let sound = std::fs::read(&path).expect("read");
+        for bit in 0..8 * sound.len() {
+            let mut damaged = sound.clone();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            std::fs::write(&path, damaged).expect("written");
+            match SnapshotMetaFile::read(dir.path()) {
+                Ok(found) => assert_eq!(found.as_ref(), Some(&meta), "bit {bit}"),
+                Err(error) => assert!(error.to_string().ends_with(DAMAGED_VOTER_HINT)),
+            }
+        }
     }
 }

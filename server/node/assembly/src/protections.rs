@@ -11,6 +11,7 @@ use highwater_config::{
 };
 use highwater_storage::MetaProperties;
 use highwater_storage::small_file::{Durability, read_text, write_atomically};
+use highwater_storage::{check_seal, seal};
 use serde::{Deserialize, Serialize};
 
 /// Only a node that has or has had a protection has this file, in each data directory.
@@ -100,13 +101,16 @@ impl Protections {
     }
 
     fn read(dir: &Path) -> Result<Self> {
-        let text = read_text(&dir.join(FILE))?;
-        let stored = text.map(|text| serde_json::from_str(&text));
-        Ok(stored.transpose()?.unwrap_or_default())
+        let path = dir.join(FILE);
+        let Some(text) = read_text(&path)? else {
+            return Ok(Self::default());
+        };
+        check_seal(&path, &text)?;
+        Ok(serde_json::from_str(&text)?)
     }
 
     fn write(&self, dir: &Path) -> Result<()> {
-        let text = serde_json::to_vec(self)?;
+        let text = seal(&serde_json::to_string(self)?);
         Ok(write_atomically(dir, FILE, &text, Durability::Synced)?)
     }
 

@@ -46,8 +46,12 @@ fn start_with_damage(cluster: &mut Cluster, path: &Path, random: &mut fastrand::
     println!("bit {bit} of byte {at} of {}", path.display());
 
     let logged = cluster.node(DAMAGED).unwrap().log().len();
-    if let Err(error) = cluster.start_again(DAMAGED) {
-        let name = path.file_name().unwrap().to_str().unwrap();
+    let name = path.file_name().unwrap().to_str().unwrap();
+    let started = cluster.start_again(DAMAGED);
+    // It would do harm only in an election. A bit of the checksum itself may change nothing.
+    let is_harmful = name == "quorum-snapshot" && at < sound.trim_ascii_end().len();
+    assert!(started.is_err() || !is_harmful, "{name} is believed");
+    if let Err(error) = started {
         let log = cluster.node(DAMAGED).unwrap().log();
         assert!(
             IDENTITY.contains(&name) && log[logged..].contains(name),

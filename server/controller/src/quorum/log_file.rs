@@ -31,8 +31,8 @@ const RESERVE_STEP_BYTES: u64 = 64 << 10;
 
 pub(super) const LOG_FILE: &str = highwater_storage::log_manager::QUORUM_LOG;
 /// What to do about a damaged file without which a voter may have forgotten what it has promised.
-pub(super) const DAMAGED_VOTER_HINT: &str = "If a majority of the controllers runs without this one, move its folder \
-    away, and it joins them as a new voter. Otherwise see `highwater recover-metadata --help`";
+pub(super) const DAMAGED_VOTER_HINT: &str = "If a majority of the controllers runs without this one, move the folder \
+    __cluster_metadata-0 out of its data directory, and it joins them as a new voter. Otherwise see `highwater recover-metadata --help`";
 
 /// Where a record is in the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

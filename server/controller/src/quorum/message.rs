@@ -28,7 +28,8 @@ pub(super) const QUORUM_API_VERSION: i16 = 0;
 /// The target of a ping to a bootstrap server, whose id is not known.
 pub(super) const ANY_NODE: u64 = u64::MAX;
 /// Ends the refusal that a node with another cluster id gets.
-pub(super) const OTHER_CLUSTER_HINT: &str = "a new node needs the cluster's id as CLUSTER_ID, or from `storage format` on empty directories";
+pub(super) const OTHER_CLUSTER_HINT: &str = "a new node needs the cluster's id as CLUSTER_ID, or from `storage format` on empty \
+    directories. If it was a member, its meta.properties may be damaged: correct cluster.id there";
 /// Ends the refusal that a node gets whose principal is not authorized.
 pub(super) const NO_RIGHT_HINT: &str = "lacks ClusterAction on the cluster: a controller's principal must be in super.users of every controller";
 

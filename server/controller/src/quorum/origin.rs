@@ -53,6 +53,9 @@ pub(super) fn prepare(
         begin(store, replica, settings, &first)?;
     }
     let snapshot = SnapshotMetaFile::read(replica.dir())?;
+    if let Some(meta) = &snapshot {
+        meta.add_checksum(replica.dir());
+    }
     let mut membership = newest_membership(store, snapshot.as_ref())?;
     let stored_id = || {
         store

@@ -79,6 +79,20 @@ impl SnapshotMetaFile {
         })
     }
 
+    /// Writes the file again if it has no checksum, since the next snapshot may be far off. A failure is only logged, so
+    /// that a node starts on a full disk.
+    pub(super) fn add_checksum(&self, dir: &Path) {
+        let path = dir.join(FILE_NAME);
+        let is_sealed = |text: &str| check_seal(&path, text).map_err(|error| error.to_string());
+        let added = read_text(&path, is_sealed).and_then(|is_sealed| match is_sealed {
+            Some(false) => self.write(dir),
+            _ => Ok(()),
+        });
+        if let Err(error) = added {
+            tracing::warn!(%error, "cannot add a checksum; trying again at the next start");
+        }
+    }
+
     fn parse(text: &str) -> serde_json::Result<Self> {
         let file: serde_json::Value = serde_json::from_str(text)?;
         let mut meta = Self::deserialize(&file)?;
@@ -129,6 +143,10 @@ mod tests {
         );
         let path = dir.path().join(FILE_NAME);
         let sound = std::fs::read(&path).expect("read");
+        std::fs::write(&path, sound.trim_ascii_end()).expect("written without its checksum");
+        let unchecked = SnapshotMetaFile::read(dir.path()).expect("read");
+        unchecked.expect("there").add_checksum(dir.path());
+        assert_eq!(std::fs::read(&path).expect("read"), sound);
         for bit in 0..8 * sound.len() {
             let mut damaged = sound.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);

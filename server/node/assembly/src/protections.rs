@@ -64,7 +64,7 @@ impl Protections {
         let mut objections = BTreeSet::new();
         for dir in identified(current.log_manager().all_dirs()) {
             match Self::read(&dir) {
-                Ok(last) => objections.extend(now.objection_of(&last)),
+                Ok((last, _)) => objections.extend(now.objection_of(&last)),
                 Err(error) => objections.extend([format!(
                     "it is not known which logins, TLS and authorizer this node last had: {}: {error}",
                     dir.join(FILE).display()
@@ -91,7 +91,9 @@ impl Protections {
     /// Has the data directories remember these. A node must start on a full disk too, so a failure is only logged.
     pub(crate) fn remember(&self, config: &DynamicConfig) {
         for dir in identified(config.current().log_manager().all_dirs()) {
-            let is_known = |last: Self| last == *self || last.is_open() && self.is_open();
+            let is_known = |(last, is_sealed): (Self, bool)| {
+                is_sealed && last == *self || last.is_open() && self.is_open()
+            };
             if !Self::read(&dir).is_ok_and(is_known)
                 && let Err(error) = self.write(&dir)
             {
@@ -100,13 +102,14 @@ impl Protections {
         }
     }
 
-    fn read(dir: &Path) -> Result<Self> {
+    /// What `dir` remembers, and whether that has a checksum.
+    fn read(dir: &Path) -> Result<(Self, bool)> {
         let path = dir.join(FILE);
         let Some(text) = read_text(&path)? else {
-            return Ok(Self::default());
+            return Ok((Self::default(), false));
         };
-        check_seal(&path, &text)?;
-        Ok(serde_json::from_str(&text)?)
+        let is_sealed = check_seal(&path, &text)?;
+        Ok((serde_json::from_str(&text)?, is_sealed))
     }
 
     fn write(&self, dir: &Path) -> Result<()> {

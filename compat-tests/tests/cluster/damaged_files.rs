@@ -43,7 +43,7 @@ fn start_with_damage(cluster: &mut Cluster, path: &Path, random: &mut fastrand::
     let (mut damaged, at, bit) = (sound.clone(), random.usize(..=last), random.u8(..8));
     damaged[at] ^= 1 << bit;
     fs::write(path, damaged).unwrap();
-    println!("bit {bit} of byte {at} of {}", path.display());
+    eprintln!("bit {bit} of byte {at} of {}", path.display());
 
     let logged = cluster.node(DAMAGED).unwrap().log().len();
     let name = path.file_name().unwrap().to_str().unwrap();

@@ -20,6 +20,6 @@ fuzz_target!(|input: &[u8]| {
     assert_eq!(snapshot.encode(), bytes);
     let topic_partition = TopicPartition { topic: Arc::from("t"), partition: 0 };
     let mut producers = ProducerStateManager::new(topic_partition);
-    producers.load(&snapshot, 0, i64::MIN, i64::MAX);
+    producers.load(&snapshot, 0, 0);
     assert!(producers.snapshot().entries.len() <= snapshot.entries.len());
 });

@@ -8,7 +8,8 @@ use anyhow::{Context, Result, ensure};
 use compat_tests::apache_kafka;
 use compat_tests::clients::java_classes;
 
-use super::{Length, LoadThread, Measured, Samples, Topic, librdkafka, run_window};
+use super::window::run_window_with;
+use super::{Length, LoadThread, Measured, Samples, Topic, librdkafka};
 
 const RECORD_BYTES: usize = 1 << 10;
 const JAVA_HEAP_MIB: u32 = 512;
@@ -80,7 +81,8 @@ impl Application {
             ensure!(delays.ends_with('\n'), "the application has ended");
             Ok(Samples::default())
         });
-        let mut measured = run_window(Length::UNTIL_DONE, vec![thread], pids)?;
+        // This load writes little. The memory freed for it would go back to the host, which stalls the disk meanwhile.
+        let mut measured = run_window_with(None, Length::UNTIL_DONE, vec![thread], pids)?;
         let latencies = &mut measured.samples.latencies;
         for word in delays.split_ascii_whitespace() {
             let micros = word.parse();

@@ -161,7 +161,16 @@ pub(crate) fn run_window(
     threads: Vec<LoadThread<'_>>,
     pids: &[u32],
 ) -> Result<Measured> {
-    let touched = TouchedMemory::fill()?;
+    run_window_with(TouchedMemory::fill()?, length, threads, pids)
+}
+
+/// [`run_window`], for a load that may go without touched memory.
+pub(super) fn run_window_with(
+    touched: Option<TouchedMemory>,
+    length: Length,
+    threads: Vec<LoadThread<'_>>,
+    pids: &[u32],
+) -> Result<Measured> {
     let look = || anyhow::Ok((Used::by(pids)?, Used::by(&[std::process::id()])?));
     let mut before = look();
     let started = Instant::now();

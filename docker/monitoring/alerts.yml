@@ -1,6 +1,6 @@
 # Alerts for Prometheus. Nodes are one cluster if they agree in the labels job, env (Confluent's), namespace (in some
 # set-ups kubernetes_namespace) and app_kubernetes_io_instance (the Helm release). All but job may be missing.
-# docs/monitoring.md#alerts says how urgent each is, and its `runbook` names the section of the manual that helps.
+# A rule's `runbook` names the section of the manual that helps.
 groups:
   - name: highwater
     rules:

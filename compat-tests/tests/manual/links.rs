@@ -96,14 +96,12 @@ fn every_test_that_the_guarantees_name_exists() {
 }
 
 #[test]
-fn every_alert_is_in_the_manual_and_names_its_section() {
-    let page = crate::read("docs/monitoring.md");
+fn every_alert_names_its_section_of_the_manual() {
     let rules = crate::read("docker/monitoring/alerts.yml");
     let alerts: Vec<_> = rules.split("- alert: ").skip(1).collect();
     assert!(!alerts.is_empty());
     for alert in alerts {
         let name = alert.lines().next().unwrap();
-        assert!(page.contains(&format!("\n| `{name}` |")), "{name}");
         assert!(alert.contains("runbook: docs/"), "{name}");
     }
 }

@@ -178,12 +178,10 @@ pub(crate) const PREPARED: &[(&str, &str, Note)] = &[
     ("docs/tools.md", "echo '", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater consume ", With(DEFAULT_BROKER)),
     ("docs/tools.md", "highwater groups ", With(DEFAULT_BROKER)),
-    ("docs/tools.md", "highwater configs --alter --user alice --add-config 'SCRAM", After(SECURED_BROKER)),
+    ("docs/tools.md", "highwater configs ", After(SECURED_BROKER)),
     ("docs/tools.md", "highwater configs ", With(AS_ADMIN)),
     ("docs/tools.md", "highwater acls ", With(AS_ADMIN)),
     ("docs/tools.md", "highwater delegation-tokens ", With(AS_ADMIN)),
-    ("docs/tools.md", "highwater delegation-tokens --create ", With("| tee token.txt")),
-    ("docs/tools.md", "highwater delegation-tokens --expire ", After("HMAC=$(awk '/User:/ { print $2 }' token.txt | tail -1)")),
 
     ("docs/troubleshooting.md", "highwater doctor\n", After(BROKER_WITH_ORDERS)),
     ("docs/troubleshooting.md", "highwater doctor\n", After("kcat -b 127.0.0.1:9092 -G billing orders -e")),

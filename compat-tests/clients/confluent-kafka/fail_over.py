@@ -9,11 +9,11 @@ Prints the longest delays in milliseconds, as JSON pairs of a name and a value.
 import json
 import math
 import os
-import select
 import signal
 import sys
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
 
@@ -88,9 +88,13 @@ def note_arrival(arrived_at: dict[int, float], error: KafkaError | None, message
     arrived_at.setdefault(int(message.value()), time.monotonic())
 
 
-def has_ended(process_fd: int) -> bool:
-    readable, _, _ = select.select([process_fd], [], [], 0)
-    return bool(readable)
+def has_ended(pid: int) -> bool:
+    """The benchmark reaps its broker only after this program has ended, so a zombie counts."""
+    try:
+        status = Path(f"/proc/{pid}/status").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+    return "\nState:\tZ" in status
 
 
 def main() -> None:
@@ -98,7 +102,6 @@ def main() -> None:
     partition, leader_pid, signal_number = map(int, sys.argv[4:7])
     phase = float(sys.argv[7])
     settings = {"bootstrap.servers": servers, **dict(pair.split("=", 1) for pair in sys.argv[8:])}
-    leader = os.pidfd_open(leader_pid)
 
     stream = Stream(settings, topic, group, partition)
     stream.run_until_delivered(range(1))
@@ -111,7 +114,7 @@ def main() -> None:
     first_under_way = stream.delivered()
     os.kill(leader_pid, signal_number)
     if signal_number != signal.SIGSTOP:
-        stream.run_until("the leader has ended", lambda: has_ended(leader))
+        stream.run_until("the leader has ended", lambda: has_ended(leader_pid))
     stream.run_until_delivered(range(first_under_way, len(stream.sent_at) + 1))
     stream.run_for(SECONDS_AFTER_RECOVERY)
     affected = range(first_under_way, len(stream.sent_at))

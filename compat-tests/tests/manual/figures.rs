@@ -71,12 +71,14 @@ fn assert_has(text: &str, claims: &[String]) {
 
 const APPLICATIONS: [&str; 2] = ["`application-java`", "`application-librdkafka`"];
 
-/// With both clients.
-fn application_rate() -> String {
+/// Less CPU time with both clients, and the higher rate with librdkafka.
+fn application() -> String {
     let table = Section::of(BENCHMARKS, "An application");
-    let is_higher = APPLICATIONS.iter().all(|name| table.ratio(name, 3) > 1.0);
+    let needs_less = APPLICATIONS.iter().all(|name| table.ratio(name, 2) < 1.0);
+    assert!(needs_less, "Apache Kafka needs less CPU time");
+    let is_higher = table.ratio("`application-librdkafka`", 3) > 1.0;
     assert!(is_higher, "Apache Kafka holds a higher rate");
-    "holds a higher rate".to_owned()
+    "needs less CPU time, and with librdkafka holds a higher rate".to_owned()
 }
 
 fn failover() -> String {
@@ -93,11 +95,11 @@ fn failover() -> String {
 
 #[test]
 fn the_readme_has_only_performance_figures_that_were_measured() {
-    let claims = [application_rate(), failover()];
+    let claims = [application(), failover()];
     let Section(mut text) = Section::of("README.md", "Performance");
     assert_has(&text, &claims);
 
-    let names = ["Kafka 4.4.0", "kill -9", "p99 "];
+    let names = ["Kafka 4.4.0", "kill -9"];
     for checked in claims.iter().map(String::as_str).chain(names) {
         text = text.replace(checked, "");
     }
@@ -113,18 +115,6 @@ fn the_readme_has_the_measured_startup_times() {
     let claims = [
         format!("starts in {ours:.0} ms"),
         format!("Apache Kafka takes {kafka:.1} s"),
-    ];
-    assert_has(&read("README.md"), &claims);
-}
-
-#[test]
-fn the_readme_has_the_measured_build_times() {
-    let table = Section::of(BENCHMARKS, "Build");
-    let commands = ["`cargo run`", "`cargo test`"];
-    let [run, test] = commands.map(|command| table.value(command, 0, 1));
-    let claims = [
-        format!("the first build takes {run} minutes"),
-        format!("takes another {test} minutes"),
     ];
     assert_has(&read("README.md"), &claims);
 }

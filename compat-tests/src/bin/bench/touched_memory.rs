@@ -1,4 +1,4 @@
-//! Gives every load memory that was in use a moment ago.
+//! Gives a load memory that was in use a moment ago.
 //!
 //! A virtual machine may return free memory to its host within seconds, and the next use of such a page then costs ten
 //! times as much. That cost hides a broker's own, and depends on what the turn before has freed. So the benchmark holds
@@ -19,7 +19,7 @@ const FREED_AHEAD_BYTES: usize = 128 << 20;
 /// The file and its full size.
 static RESERVE: OnceLock<(File, usize)> = OnceLock::new();
 
-/// Sets the size of the reserve for all windows of this process. It takes at most half of the unused memory.
+/// Sets the size of the reserve for the windows of this process. It takes at most half of the unused memory.
 pub(crate) fn reserve(bytes: usize) -> Result<()> {
     let unused = vmstat_bytes("nr_free_pages")? + vmstat_bytes("nr_file_pages")?;
     let file = tempfile::tempfile()?;

@@ -31,9 +31,11 @@ def transact(topic: str, settings: dict[str, Any]) -> None:
         producer.init_transactions()
         while True:
             producer.begin_transaction()
-            send(producer, topic)
+            # No delivery callback: confluent-kafka would call it with the fatal error pending, and end in a SystemError.
+            producer.produce(topic, **RECORDS["good"])
+            time.sleep(PAUSE)
             producer.commit_transaction()
-    # flush raises a fatal error without wrapping it.
+    # A fatal error may be raised without its wrapper.
     except (KafkaException, KafkaError) as error:
         print(error)
 

@@ -19,12 +19,10 @@ pub(crate) const UNCOMMITTED: &str = "read_uncommitted";
 /// Longer than [`LIMIT`], so that no time-out ends a transaction in place of what is tested.
 const TIMEOUT_MS: u32 = 600_000;
 
-/// Each client has its own words for that; sarama has only the code.
+/// Each client has its own words for that.
 fn says_fenced(error: &str) -> bool {
     let error = error.to_lowercase();
-    ["fenced", "epoch", "code = 90"]
-        .iter()
-        .any(|words| error.contains(words))
+    ["fence", "epoch"].iter().any(|word| error.contains(word))
 }
 
 /// A running `transact`, killed when dropped.

@@ -20,7 +20,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No controller is active, so no partition leader can be elected.
-          runbook: docs/operations.md#who-may-vote
+          runbook: docs/operations.md#the-controller-quorum
 
       - alert: OfflinePartitions
         expr: >

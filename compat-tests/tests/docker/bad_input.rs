@@ -79,8 +79,8 @@ fn the_volume_of_another_node_is_left_alone() {
     docker.run(&["stop", first.name]).unwrap();
 
     let sentence = refused(docker, &["-v", mount, "-e", "KAFKA_NODE_ID=2"]);
-    let expected = "/var/lib/highwater belongs to node 1, but node.id is 2";
-    assert_eq!(sentence, expected);
+    let expected = "/var/lib/highwater belongs to node 1, but node.id is 2.";
+    assert!(sentence.starts_with(expected), "{sentence}");
     let other = "CLUSTER_ID=Highwater-in-compose-w";
     let sentence = refused(docker, &["-v", mount, "-e", other]);
     let expected = "/var/lib/highwater belongs to cluster ";

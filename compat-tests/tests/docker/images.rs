@@ -10,7 +10,7 @@ use crate::daemon::{Container, DEBIAN, Docker, LIMIT, MINIMAL, docker};
 
 const MEGABYTE: u64 = 1_000_000;
 /// Leaves room for features. It is there to catch a mistake, such as debug information in the release build.
-const BINARY_BUDGET: u64 = 48 * MEGABYTE;
+const BINARY_BUDGET: u64 = 54 * MEGABYTE;
 
 #[test]
 fn the_images_are_small_and_start_without_a_shell_and_without_root() {

@@ -187,6 +187,11 @@ impl Group {
             timers.cancel(at_ms, self.heartbeat_key(&member.id));
         }
         self.count_protocols(&member.protocols, -1);
+        if self.members.is_empty() {
+            // Emptied maps keep their memory, and an empty group may stay for days.
+            self.members = BTreeMap::new();
+            self.supported_protocols = HashMap::new();
+        }
         self.awaiting_join -= usize::from(member.awaiting_join.is_some());
         if let Some(instance_id) = &member.instance_id {
             self.static_members.remove(instance_id);

@@ -20,6 +20,8 @@ use crate::records::ConsumerRecord;
 /// What [`weigh`] misses: a group's own struct, and the first nodes of the trees that its members bring.
 const GROUP_BYTES: usize = 1024;
 const MEMBERS_BYTES: usize = 3072;
+/// An entry in a classic group's table of protocols.
+const PROTOCOL_BYTES: usize = 24;
 /// The size of one B-tree node of a topic's offsets. A node holds eleven entries, or six when partitions are inserted
 /// in ascending order.
 const NODE_BYTES: usize = 1024;
@@ -60,6 +62,8 @@ impl GroupShard {
         for group in self.groups.values() {
             let members = weigh((&group.members, &group.pending_joins, &group.protocol_type));
             count.held += members + weigh(&group.subscribed_topics);
+            count.held += MEMBERS_BYTES * usize::from(!group.members.is_empty());
+            count.held += PROTOCOL_BYTES * group.supported_protocols.capacity();
             count.copies +=
                 LIST_COPIES * (group.id.len() + group.protocol_type.as_deref().map_or(0, str::len));
             // Reserve memory for hashing the subscribed topics at the end of the rebalance, which cannot be refused.
@@ -233,7 +237,11 @@ impl GroupShard {
                 return Err(ResponseError::GroupMaxSizeReached);
             }
         }
-        (self.charge.admit("JoinGroup", 3 * (bytes + longer), growth)).or(Err(NO_ROOM))
+        let fixed = (GROUP_BYTES + MEMBERS_BYTES) * usize::from(group.is_none());
+        let bytes = fixed + 3 * (bytes + longer);
+        self.charge
+            .admit("JoinGroup", bytes, growth)
+            .or(Err(NO_ROOM))
     }
 
     /// Checks that the budget has room for the assignments that the leader of a classic group brings in SyncGroup.

@@ -116,6 +116,35 @@ fn repeat(node: &Metered, api: Api, version: i16, maker: &mut Maker) -> Client {
     }
 }
 
+/// An embedded broker, a budget that is set and the room for a takeover have only the counts.
+fn is_undercounted(counted: usize, kept: usize) -> bool {
+    counted + BASE < kept / 3 * 2
+}
+
+/// Both versions join without a handshake. In version 0 the member stays, and in version 3 its rebalance timeout of 0
+/// leaves an empty group.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "needs --release")]
+fn small_classic_groups_are_counted() {
+    let _turn = take_turn();
+    let join = apis(ListenerKind::Broker).find(|entry| entry.name == "JoinGroup");
+    let api = Api::of(join.unwrap().key).unwrap();
+    for version in [0, 3] {
+        let node = Metered::within(MEMORY);
+        let mut maker = Maker::new(api, version, node.topic_id, all_series(1)[0], 1);
+        let mut client = node.connect();
+        for _ in 0..5000 {
+            response(&mut client, api, version, &maker.next_body()).unwrap();
+        }
+        let (kept, counted) = (node.meter.in_use(), node.counted(".max.bytes"));
+        assert!(kept > MEMORY / 4, "v{version}: {kept}");
+        assert!(
+            !is_undercounted(counted, kept),
+            "v{version}: {counted} of {kept}"
+        );
+    }
+}
+
 /// `HIGHWATER_MEMORY_SEED` gives other names and lengths, and `HIGHWATER_MEMORY_API` chooses one API.
 #[test]
 #[cfg_attr(debug_assertions, ignore = "needs --release")]
@@ -163,10 +192,9 @@ fn no_request_takes_a_broker_beyond_its_budgets_before_or_after_a_restart() {
             let mut is_fault = kept > MAX_KEPT || peak > MEMORY;
             let is_filled = kept > MEMORY / 8;
             if is_filled {
-                // An embedded broker, a budget that is set and the room for a takeover have only the counts.
                 let counted = node.counted(".max.bytes");
                 line += &format!(", {} counted", counted >> 10);
-                is_fault |= counted + BASE < kept / 3 * 2;
+                is_fault |= is_undercounted(counted, kept);
             }
             drop(client);
             if is_filled || is_fault {

@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash};
+use std::sync::Arc;
 
 use highwater_coordinator::{Count, Growth, NO_ROOM, shrink, weigh};
 use kafka_protocol::ResponseError;
@@ -15,13 +16,17 @@ use super::member::MemberProtocol;
 use super::offsets::{CommitRequest, OffsetToCommit};
 use super::shard::GroupShard;
 use super::sync::SyncRequest;
+use super::timers::TimerKey;
 use crate::records::ConsumerRecord;
 
 /// What [`weigh`] misses: a group's own struct, and the first nodes of the trees that its members bring.
 const GROUP_BYTES: usize = 1024;
 const MEMBERS_BYTES: usize = 3072;
 /// An entry in a classic group's table of protocols.
-const PROTOCOL_BYTES: usize = 24;
+const PROTOCOL_BYTES: usize = size_of::<(Arc<str>, usize)>();
+/// The session timer of a classic member, or of an id that was handed out. Deadlines mostly arrive in ascending order,
+/// which leaves the nodes of their tree half full.
+const TIMER_BYTES: usize = 2 * size_of::<(i64, TimerKey)>();
 /// The size of one B-tree node of a topic's offsets. A node holds eleven entries, or six when partitions are inserted
 /// in ascending order.
 const NODE_BYTES: usize = 1024;
@@ -39,6 +44,11 @@ const MAX_REFUSED: usize = 1024;
 /// heartbeats, and without this cache each retry would compute a whole assignment and then undo it. The value is the
 /// memory that the change lacked, or `None` if it was too large for the log.
 pub(super) type Refused = HashMap<u64, Option<(usize, Growth)>>;
+
+/// What the first member of a group costs beyond its own bytes.
+fn first_member_bytes(group_id: &str) -> usize {
+    GROUP_BYTES + MEMBERS_BYTES + (1 + LIST_COPIES) * group_id.len()
+}
 
 /// The maximum size of a classic member in the leader's JoinGroup response.
 fn listed_bytes(protocols: &[MemberProtocol], texts: [&str; 2]) -> usize {
@@ -64,6 +74,7 @@ impl GroupShard {
             count.held += members + weigh(&group.subscribed_topics);
             count.held += MEMBERS_BYTES * usize::from(!group.members.is_empty());
             count.held += PROTOCOL_BYTES * group.supported_protocols.capacity();
+            count.held += TIMER_BYTES * (group.members.len() + group.pending_joins.len());
             count.copies +=
                 LIST_COPIES * (group.id.len() + group.protocol_type.as_deref().map_or(0, str::len));
             // Reserve memory for hashing the subscribed topics at the end of the rebalance, which cannot be refused.
@@ -93,7 +104,7 @@ impl Change<'_> {
         let grown = self.added_bytes.saturating_sub(self.removed_bytes);
         let replaced = || self.replaced().iter().map(|part| &part.record);
         if self.is_new && self.group.stored.exists() {
-            let bytes = grown + GROUP_BYTES + MEMBERS_BYTES + (1 + LIST_COPIES) * self.id.len();
+            let bytes = grown + first_member_bytes(&self.id);
             (bytes, self.shard.growth_of_group(&self.id, Growth::Member))
         } else if grown < SMALL_BYTES && !replaced().any(|it| matches!(it, Member(_, None))) {
             (0, Growth::Change)
@@ -214,7 +225,7 @@ impl GroupShard {
                 Growth::Change,
             ),
             Some(None) => (protocols + weigh(texts), Growth::Member),
-            None => (protocols + weigh((texts, &request.group_id)), Growth::New),
+            None => (protocols + weigh(texts), Growth::New),
         };
         if let Some((group, budget)) = group.zip(self.charge.budget()) {
             // Describing the group or writing its record needs three times the size of the subscriptions.
@@ -237,8 +248,10 @@ impl GroupShard {
                 return Err(ResponseError::GroupMaxSizeReached);
             }
         }
-        let fixed = (GROUP_BYTES + MEMBERS_BYTES) * usize::from(group.is_none());
-        let bytes = fixed + 3 * (bytes + longer);
+        let mut bytes = 3 * (bytes + longer);
+        if group.is_none_or(|group| group.members.is_empty()) {
+            bytes += first_member_bytes(&request.group_id);
+        }
         self.charge
             .admit("JoinGroup", bytes, growth)
             .or(Err(NO_ROOM))

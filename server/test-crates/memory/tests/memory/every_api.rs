@@ -83,7 +83,8 @@ fn served(
     response(client, api, version, body).filter(|_| metrics.refused_for_memory().eq(before))
 }
 
-/// Sends rounds of requests until one leaves next to nothing behind. Returns the connection, which may own sessions.
+/// Sends rounds of requests until two in a row leave next to nothing behind: a single one may have begun before the
+/// buffers of the last request were freed. Returns the connection, which may own sessions.
 fn repeat(node: &Metered, api: Api, version: i16, maker: &mut Maker) -> Client {
     let mut client = node.connect();
     while served(node, &mut client, api, version, &maker.next_body()).is_none() {
@@ -96,6 +97,7 @@ fn repeat(node: &Metered, api: Api, version: i16, maker: &mut Maker) -> Client {
     let is_large = maker.series.elements != [1, 1];
     let mut requests = if is_large { 1 } else { 16 };
     let began = Instant::now();
+    let mut had_grown = true;
     loop {
         let before = node.meter.in_use();
         for _ in 0..requests {
@@ -109,9 +111,10 @@ fn repeat(node: &Metered, api: Api, version: i16, maker: &mut Maker) -> Client {
             }
         }
         let has_grown = node.meter.in_use() >= before + 64 * requests;
-        if !has_grown || node.meter.peak() > MEMORY {
+        if !(has_grown || had_grown) || node.meter.peak() > MEMORY {
             return client;
         }
+        had_grown = has_grown;
         requests = (2 * requests).min(if is_large { 4 } else { 256 });
     }
 }

@@ -27,6 +27,12 @@ fn live_on(h: &mut Harness, generation: i32, for_ms: i64) {
     }
 }
 
+/// A shard that counts anything wakes every second to count again.
+#[test]
+fn a_shard_without_groups_counts_no_memory() {
+    assert_eq!(retention(7).shard.count().total(), 0);
+}
+
 #[test]
 fn a_simple_group_goes_when_its_last_commit_is_old_enough() {
     let mut h = retention(7);

@@ -273,7 +273,10 @@ fn a_request_without_the_token_starts_nothing() {
 #[test]
 fn a_folder_keeps_its_size_and_its_voters() {
     let site = Site::new();
-    site.start("--brokers 4 --topic orders:4:1").stop();
+    let cluster = site.start("--brokers 4");
+    // Not with `--topic`, which waits only for the brokers that are voters.
+    site.create("orders --partitions 4 --replication-factor 1");
+    cluster.stop();
     let files = || {
         ["broker-1.properties", "last-run.json"]
             .map(|name| fs::read(site.dir.path().join(name)).unwrap())

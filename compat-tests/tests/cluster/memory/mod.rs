@@ -24,10 +24,11 @@ const MIB: usize = 1 << 20;
 const MEMORY: usize = 64 * MIB;
 const TOPIC: &str = "events";
 
-/// A node takes a third of `ulimit -d` for its memory, so nothing stops it at that.
+/// Nothing stops the `nodes` at that limit. `ulimit -d` would, and at this size their threads' stacks take most of it.
 fn with_little_memory(options: ClusterOptions, nodes: &[i32]) -> ClusterOptions {
-    let limit = format!("ulimit -d {}", 3 * MEMORY / 1024);
-    (nodes.iter()).fold(options, |options, id| options.started_after(*id, &limit))
+    (nodes.iter()).fold(options, |options, id| {
+        options.set_on(*id, "process.memory.max.bytes", MEMORY)
+    })
 }
 
 fn anonymous_bytes(cluster: &Cluster, id: i32) -> usize {

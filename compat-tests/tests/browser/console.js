@@ -154,6 +154,11 @@ async function oddRecords(page) {
     [`key ${MARKUP}`, `value ${MARKUP}`, `name ${MARKUP}=header ${MARKUP}`], ['tombstone'], ['ff 00 80'], ['schema id 258', '{"id":9007199254740993}'],
     ['9.5 MiBa long text', '…'], ['✓committed'], ['commit marker'], ['✕aborted'], ['abort marker'], ['not stable yet'],
   ];
+  // A call reads for about a second, which the large record can take on a busy machine.
+  await until(page, 'all odd records', count => {
+    document.querySelector('#more:not([hidden])')?.click();
+    return document.getElementById('status')?.textContent === `${count} records`;
+  }, expected.length);
   for (const [at, parts] of expected.entries()) await shows(page, `#records tr:nth-child(${at + 1})`, ...parts);
   await look(page, 'odd');
   for (const [text, place, row] of [['header <img', 'headers', '0 @ 0'], ['the end', 'value', '0 @ 4'], ['gone', 'key', '0 @ 1']]) {

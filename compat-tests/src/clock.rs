@@ -58,8 +58,8 @@ impl Clock {
 
     /// Has a process read this clock.
     pub(crate) fn preload_into(&self, command: &mut Command) {
+        crate::process::preload(command, &self.library);
         command
-            .env("LD_PRELOAD", &self.library)
             .env("FAKETIME_TIMESTAMP_FILE", &self.file)
             .env("FAKETIME_NO_CACHE", "1")
             .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")

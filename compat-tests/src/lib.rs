@@ -25,6 +25,7 @@ mod port;
 pub mod process;
 pub mod raw;
 pub mod security;
+mod sync_delay;
 
 /// Whether a test that this user or machine cannot run may be skipped. With `HIGHWATER_SKIP_NOTHING` it has to fail.
 #[must_use]

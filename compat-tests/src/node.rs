@@ -12,6 +12,7 @@ use rustix::process::Signal;
 use crate::apache_kafka::JvmStart;
 use crate::clock::Clock;
 use crate::process::{ManagedProcess, POLL_INTERVAL, START_LIMIT, poll_at_least_every};
+use crate::sync_delay::SyncDelay;
 use crate::{apache_kafka, highwater};
 
 /// Which broker.
@@ -68,6 +69,7 @@ pub struct Node {
     java: JavaOptions,
     features: BTreeMap<String, i16>,
     clock: Option<Clock>,
+    sync_delay: Option<SyncDelay>,
     process: Option<ManagedProcess>,
     started: Instant,
     paused: bool,
@@ -94,6 +96,7 @@ impl Node {
             java,
             features: BTreeMap::new(),
             clock: None,
+            sync_delay: None,
             process: None,
             started: Instant::now(),
             paused: false,
@@ -144,6 +147,16 @@ impl Node {
         self.clock.as_ref()
     }
 
+    /// Lets its syncs be delayed, from its next start on.
+    pub(crate) fn set_sync_delay(&mut self, delay: SyncDelay) {
+        self.sync_delay = Some(delay);
+    }
+
+    /// What holds back its syncs; `None` when nothing can.
+    pub(crate) fn sync_delay(&self) -> Option<&SyncDelay> {
+        self.sync_delay.as_ref()
+    }
+
     /// Starts the process, without waiting until it serves.
     pub(crate) fn spawn(&mut self) -> Result<()> {
         if self.process.is_some() {
@@ -174,6 +187,9 @@ impl Node {
         }
         if let Some(clock) = &self.clock {
             clock.preload_into(&mut command);
+        }
+        if let Some(delay) = &self.sync_delay {
+            delay.preload_into(&mut command);
         }
         self.started = Instant::now();
         self.process = Some(ManagedProcess::spawn(

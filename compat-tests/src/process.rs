@@ -199,6 +199,16 @@ pub fn raise_open_file_limit() -> Result<()> {
     Ok(setrlimit(Resource::Nofile, limit)?)
 }
 
+/// Has a process load a library before all others, but after those that it is to preload already.
+pub(crate) fn preload(command: &mut Command, library: &Path) {
+    let mut variables = command.get_envs();
+    let earlier = variables.find_map(|(name, value)| value.filter(|_| name == "LD_PRELOAD"));
+    let mut libraries = earlier.unwrap_or_default().to_owned();
+    libraries.push(":");
+    libraries.push(library);
+    command.env("LD_PRELOAD", libraries);
+}
+
 #[cfg(test)]
 mod tests {
 

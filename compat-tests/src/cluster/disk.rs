@@ -1,10 +1,11 @@
-//! What a node finds on its disk when it starts again: less than it wrote.
+//! The faults of a node's disk: it is slow, or has less than the node wrote when that starts again.
 //!
 //! The metadata log and `meta.properties` are forced to the disk before anything is answered, so a lost tail never
 //! concerns them; [`Cluster::wipe`] takes them too, as a new disk does.
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
@@ -29,6 +30,17 @@ pub struct DataCopy {
 }
 
 impl Cluster {
+    /// Makes each sync of a node take so much longer, also over restarts. With `Duration::MAX` its disk hangs. A lower
+    /// delay also holds for the syncs that are waiting.
+    ///
+    /// # Errors
+    /// When the cluster was started without [`super::ClusterOptions::with_sync_delays`].
+    pub fn delay_syncs(&self, id: i32, delay: Duration) -> Result<()> {
+        let of_node = self.node(id)?.sync_delay();
+        let of_node = of_node.with_context(|| format!("node {id} has no delay of syncs"))?;
+        of_node.set(delay)
+    }
+
     /// Cuts the power of all nodes at once. They are down afterwards, and their disks lack what was not written yet.
     /// Call [`SmallDisk::use_private_mounts`] before the cluster starts.
     ///

@@ -44,6 +44,7 @@ use crate::node::{JavaOptions, Node};
 use crate::process::free_port;
 use crate::raw::Connection;
 use crate::security::Access;
+use crate::sync_delay::SyncDelay;
 
 const CLIENTS: &str = "PLAINTEXT";
 const BROKERS: &str = "BROKER";
@@ -153,6 +154,9 @@ impl Cluster {
             node.set_prelude(options.preludes.get(&id).cloned());
             if options.clocks {
                 node.set_clock(Clock::new(&own)?);
+            }
+            if options.sync_delays {
+                node.set_sync_delay(SyncDelay::new(&own)?);
             }
             let member = Member {
                 node,

@@ -78,6 +78,7 @@ pub struct ClusterOptions {
     pub(super) round_trip: Duration,
     pub(super) access: Option<Access>,
     pub(super) clocks: bool,
+    pub(super) sync_delays: bool,
     pub(super) disks: Option<(FileSystem, u32)>,
     pub(super) heap_mib: u32,
     pub(super) start: JvmStart,
@@ -120,6 +121,7 @@ impl ClusterOptions {
             round_trip: Duration::ZERO,
             access: None,
             clocks: false,
+            sync_delays: false,
             disks: None,
             heap_mib: 256,
             start: JvmStart::Quick,
@@ -227,6 +229,13 @@ impl ClusterOptions {
     #[must_use]
     pub fn with_clocks(mut self) -> Self {
         self.clocks = true;
+        self
+    }
+
+    /// Lets [`super::Cluster::delay_syncs`] slow down the disk of each node, which needs a C compiler.
+    #[must_use]
+    pub fn with_sync_delays(mut self) -> Self {
+        self.sync_delays = true;
         self
     }
 

@@ -44,6 +44,8 @@ pub(crate) enum Setup {
     SharedCluster,
     /// Three for the rounds of this workload, with the usual timeouts.
     OwnCluster,
+    /// As the last, with disks whose syncs can be delayed.
+    SlowDiskCluster,
     /// Three new ones in each round.
     FreshCluster,
     /// As the last, with this time for a round trip between any two.
@@ -173,12 +175,16 @@ impl Bench {
                 Some(kind),
                 Setup::SharedCluster
                 | Setup::OwnCluster
+                | Setup::SlowDiskCluster
                 | Setup::FreshCluster
                 | Setup::DistantCluster(_),
             ) => {
                 let mut options = ClusterOptions::new().for_measurement(KAFKA_HEAP_MIB);
                 if let Setup::DistantCluster(round_trip) = setup {
                     options = options.with_distance(round_trip);
+                }
+                if setup == Setup::SlowDiskCluster {
+                    options = options.with_sync_delays();
                 }
                 let options = properties.fold(options, |all, (key, value)| all.set(key, value));
                 let cluster = Cluster::start(kind, &options)?;

@@ -64,7 +64,7 @@ impl Runner {
                 section.add(product, figures);
             }
         }
-        if setup == Setup::OwnCluster {
+        if matches!(setup, Setup::OwnCluster | Setup::SlowDiskCluster) {
             self.shared.clear();
         }
         Ok(())

@@ -1,11 +1,13 @@
 //! The workloads in which an application uses three brokers.
 
-use crate::broker::Setup::SharedCluster;
+use crate::broker::Setup::{SharedCluster, SlowDiskCluster};
 use crate::goal::Base::Kafka;
 use crate::goal::{at_least, at_most};
 use crate::load::application::Library::{self, Java, Librdkafka};
 use crate::workload::{RateSearch, Workload, with};
-use crate::workloads::application::{ApplicationLoad, CPU, HIGHEST_RATE, P99, half_rate, run};
+use crate::workloads::application::{
+    ApplicationLoad, CPU, HIGHEST_RATE, P99, half_rate, run, slow_disk,
+};
 
 const LIBRDKAFKA: ApplicationLoad = ApplicationLoad::of(Librdkafka);
 const JAVA: ApplicationLoad = ApplicationLoad::of(Java);
@@ -43,6 +45,13 @@ pub(super) fn all() -> Vec<Workload> {
             4.0,
             Kafka,
         )),
+        with(
+            "application-slow-disk",
+            SlowDiskCluster,
+            slow_disk::run,
+            JAVA,
+        )
+        .seconds(8.0),
     ]
 }
 

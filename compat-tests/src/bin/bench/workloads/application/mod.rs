@@ -1,6 +1,7 @@
 //! The load of an application: keyed records at a steady rate to many replicated partitions, and a group that reads them.
 
 mod search;
+pub(crate) mod slow_disk;
 
 use std::time::Duration;
 
@@ -9,8 +10,8 @@ pub(crate) use search::LIMIT_MS;
 use search::Trial;
 
 use crate::broker::{Bench, SYNC_EACH_BATCH};
-use crate::load::Measured;
 use crate::load::application::{Application, Library};
+use crate::load::{Measured, Topic};
 use crate::page_cache;
 use crate::product::{Product, Warmth};
 use crate::report::{Figure, figure};
@@ -58,7 +59,7 @@ pub(crate) fn run(
     settings: &Settings,
     load: ApplicationLoad,
 ) -> Result<Vec<Figure>> {
-    with_application(bench, settings, load, |bench, application| {
+    with_application(bench, settings, load, |bench, application, _| {
         let (trial, measured) = try_rate(bench, application, settings.rate, settings.measured)?;
         if trial.has_fallen_behind() {
             let doubt = format!("fell behind at {} records/s in a round", trial.rate);
@@ -90,7 +91,7 @@ pub(crate) fn half_rate(
     settings: &Settings,
     load: ApplicationLoad,
 ) -> Result<u32> {
-    with_application(bench, settings, load, |bench, application| {
+    with_application(bench, settings, load, |bench, application, _| {
         let highest = find_highest(bench, settings, application)?;
         // This only chooses the rate. Each round has a warm-up of its own, which decides whether its figures count.
         bench.warmth = Warmth::default();
@@ -103,7 +104,7 @@ fn with_application<T>(
     bench: &mut Bench,
     settings: &Settings,
     load: ApplicationLoad,
-    work: impl FnOnce(&mut Bench, &mut Application) -> Result<T>,
+    work: impl FnOnce(&mut Bench, &mut Application, &Topic) -> Result<T>,
 ) -> Result<T> {
     let library = load.library;
     let config = (load.is_synced && bench.product() == Product::Kafka).then_some(SYNC_EACH_BATCH);
@@ -116,7 +117,7 @@ fn with_application<T>(
     warm_up(bench, library.workload(), cap, |bench, length| {
         application.step(settings.rate, length.measured, &bench.pids()?)
     })?;
-    let result = work(bench, &mut application)?;
+    let result = work(bench, &mut application, &topic)?;
     application.stop()?;
     bench.delete_topics(&[topic])?;
     Ok(result)

@@ -113,16 +113,22 @@ groups:
           summary: "Produce requests keep failing with the error {{ $labels.error }}."
           runbook: docs/monitoring.md#alerts
 
-      # Also for groups without members: their consumers may have crashed. A sum is missing while a leader does not
-      # answer, and moves with its coordinator; neither may restart the wait.
+      # For a group in use: it has had members or new commits in the last 5 minutes. Or it has had members for 20 of the
+      # last 24 hours, so that its consumers have probably crashed. The age is missing while a leader does not answer,
+      # and moves with its coordinator; neither may restart the wait.
       - alert: ConsumerGroupLag
         expr: >
           max by (job, env, namespace, kubernetes_namespace, app_kubernetes_io_instance, consumergroup, topic)
-              (last_over_time(highwater_consumergroup_lag[5m])) > 10000
-        for: 15m
+              (last_over_time(highwater_consumergroup_oldest_unread_age_seconds[5m])) > 5 * 60
+          and on (job, env, namespace, kubernetes_namespace, app_kubernetes_io_instance, consumergroup) (
+              max_over_time(kafka_consumergroup_members[5m]) > 0
+              or changes(kafka_consumergroup_current_offset_sum[5m]) > 0
+              or count_over_time((max by (job, env, namespace, kubernetes_namespace, app_kubernetes_io_instance, consumergroup)
+                  (kafka_consumergroup_members) > 0)[1d:15m]) >= 20 * 4)
+        for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Consumer group {{ $labels.consumergroup }} is {{ $value }} offsets behind in topic {{ $labels.topic }}."
+          summary: "A record of topic {{ $labels.topic }} has been waiting for consumer group {{ $labels.consumergroup }} for {{ $value | humanizeDuration }}."
           runbook: docs/monitoring.md#consumer-lag
 
       - alert: ConsumerGroupLagUnknown

@@ -90,7 +90,8 @@ pub use highwater_types::Room;
 pub use highwater_types::log_config;
 pub use highwater_types::tags;
 pub use log::{
-    AbortedTxn, AppendInfo, AppendOrigin, Log, LogRead, ProducerStateView, TimestampedOffset,
+    AbortedTxn, AppendInfo, AppendOrigin, Log, LogRead, NextRecord, ProducerStateView,
+    TimestampedOffset,
 };
 pub use log_config::{ConfigError, LogConfig, TOPIC_CONFIG_KEYS};
 pub use log_manager::{LogManager, LogManagerSettings, MetaProperties, UnusableLogDir};

@@ -81,6 +81,8 @@ tags! {
     // Diagnosis.
     /// A query and its report, as JSON.
     DIAGNOSIS_TAG = 10_075 in ["DescribeClusterRequest", "DescribeClusterResponse"];
+    /// The offsets of groups in a partition. The response has, for each, how long the next record has been waiting.
+    WAITING_TAG = 10_075 in ["ListOffsetsPartition", "ListOffsetsPartitionResponse"];
     /// Marks a fetch that a node sends on its own behalf. It is empty.
     UNOBSERVED_TAG = 10_075 in ["FetchRequest"];
 }

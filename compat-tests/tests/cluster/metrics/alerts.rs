@@ -163,7 +163,10 @@ fn the_dashboard_has_data_and_each_alert_fires() {
             Batch::small(10_000).encode(),
         );
         assert_eq!(many.error_code, code::NONE);
-        unseen.fires("ConsumerGroupLag", r#"topic="orders""#);
+        unseen.fires(
+            "ConsumerGroupLag",
+            r#"consumergroup="shared", topic="orders""#,
+        );
         // That fills the window behind the rejected record.
         consumer.acquire();
         unseen.fires("DeadLettersLost", &on(1));

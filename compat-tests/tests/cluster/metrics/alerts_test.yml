@@ -22,20 +22,98 @@ tests:
   - name: lag outlasts a gap and a move of the coordinator, and ends
     interval: 1m
     input_series:
-      - series: 'highwater_consumergroup_lag{job="highwater", instance="a", consumergroup="g", topic="t"}'
-        values: 20000x7 stale
-      - series: 'highwater_consumergroup_lag{job="highwater", instance="b", consumergroup="g", topic="t"}'
-        values: _x10 20000x9 0x10
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", instance="a", consumergroup="g", topic="t"}'
+        values: 0+60x7 stale
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", instance="b", consumergroup="g", topic="t"}'
+        values: _x10 600+60x9 0x10
+      - series: 'kafka_consumergroup_members{job="highwater", instance="a", consumergroup="g"}'
+        values: 1x7 stale
+      - series: 'kafka_consumergroup_members{job="highwater", instance="b", consumergroup="g"}'
+        values: _x10 1x20
     promql_expr_test:
-      - expr: count(ALERTS{alertname="ConsumerGroupLag", alertstate="firing"}) or vector(0)
+      - expr: count by (consumergroup) (ALERTS{alertname="ConsumerGroupLag", alertstate="firing"})
         eval_time: 14m
-        exp_samples: [{value: 0}]
-      - expr: count(ALERTS{alertname="ConsumerGroupLag", alertstate="firing"}) or vector(0)
-        eval_time: 16m
-        exp_samples: [{value: 1}]
-      - expr: count(ALERTS{alertname="ConsumerGroupLag", alertstate="firing"}) or vector(0)
+        exp_samples: []
+      - expr: count by (consumergroup) (ALERTS{alertname="ConsumerGroupLag", alertstate="firing"})
+        eval_time: 17m
+        exp_samples:
+          - {labels: '{consumergroup="g"}', value: 1}
+      - expr: count by (consumergroup) (ALERTS{alertname="ConsumerGroupLag", alertstate="firing"})
         eval_time: 22m
-        exp_samples: [{value: 0}]
+        exp_samples: []
+
+  - name: lag counts by its age, and only for a group in use
+    interval: 1m
+    input_series:
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", consumergroup="stuck", topic="t"}'
+        values: 0+60x30
+      - series: 'kafka_consumergroup_members{job="highwater", consumergroup="stuck"}'
+        values: 1x30
+      - series: 'kafka_consumergroup_current_offset_sum{job="highwater", consumergroup="stuck", topic="t"}'
+        values: 7x30
+      - series: 'highwater_consumergroup_lag{job="highwater", consumergroup="stuck", topic="t"}'
+        values: 11x30
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", consumergroup="crashing", topic="t"}'
+        values: 0+60x30
+      - series: 'kafka_consumergroup_members{job="highwater", consumergroup="crashing"}'
+        values: 1 0 0 0 1 0 0 0 1 0 0 0 1 0 0 0 1 0 0 0 1 0 0 0 1 0 0 0 1 0 0 0
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", consumergroup="assigned", topic="t"}'
+        values: 0+30x30
+      - series: 'kafka_consumergroup_members{job="highwater", consumergroup="assigned"}'
+        values: 0x30
+      - series: 'kafka_consumergroup_current_offset_sum{job="highwater", consumergroup="assigned", topic="t"}'
+        values: 0+5x30
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", consumergroup="quiet", topic="t"}'
+        values: 0x30
+      - series: 'kafka_consumergroup_members{job="highwater", consumergroup="quiet"}'
+        values: 1x30
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", consumergroup="busy", topic="t"}'
+        values: 2x30
+      - series: 'kafka_consumergroup_members{job="highwater", consumergroup="busy"}'
+        values: 1x30
+      - series: 'kafka_consumergroup_current_offset_sum{job="highwater", consumergroup="busy", topic="t"}'
+        values: 0+900000x30
+      - series: 'highwater_consumergroup_lag{job="highwater", consumergroup="busy", topic="t"}'
+        values: 30000x30
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", consumergroup="abandoned", topic="t"}'
+        values: 9000+60x30
+      - series: 'kafka_consumergroup_members{job="highwater", consumergroup="abandoned"}'
+        values: 0x30
+      - series: 'kafka_consumergroup_current_offset_sum{job="highwater", consumergroup="abandoned", topic="t"}'
+        values: 7x30
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", consumergroup="visitor", topic="t"}'
+        values: 9000+60x30
+      - series: 'kafka_consumergroup_members{job="highwater", consumergroup="visitor"}'
+        values: 0 1x2 0x26
+      - series: 'kafka_consumergroup_current_offset_sum{job="highwater", consumergroup="visitor", topic="t"}'
+        values: 0 0 5x28
+    promql_expr_test:
+      - expr: count by (consumergroup) (last_over_time(ALERTS{alertname="ConsumerGroupLag", alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{consumergroup="stuck"}', value: 1}
+          - {labels: '{consumergroup="crashing"}', value: 1}
+          - {labels: '{consumergroup="assigned"}', value: 1}
+
+  - name: a service that has lost all its members is told for some hours, and a nightly job is not
+    interval: 5m
+    input_series:
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", consumergroup="service", topic="t"}'
+        values: 0x288 300+300x72
+      - series: 'kafka_consumergroup_members{job="highwater", consumergroup="service"}'
+        values: 2x288 0x72
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", consumergroup="nightly", topic="t"}'
+        values: 0x288 300+300x72
+      - series: 'kafka_consumergroup_members{job="highwater", consumergroup="nightly"}'
+        values: 0x276 1x11 0x72
+    promql_expr_test:
+      - expr: count by (consumergroup) (ALERTS{alertname="ConsumerGroupLag", alertstate="firing"})
+        eval_time: 24h30m
+        exp_samples:
+          - {labels: '{consumergroup="service"}', value: 1}
+      - expr: count by (consumergroup) (ALERTS{alertname="ConsumerGroupLag", alertstate="firing"})
+        eval_time: 29h
+        exp_samples: []
 
   - name: a certificate is told in its last 30 days, and after its end
     interval: 1m
@@ -139,10 +217,14 @@ tests:
         values: 7x20
       - series: 'kafka_network_requestmetrics_errors_total{job="highwater", namespace="a", app_kubernetes_io_instance="other", request="Produce", error="NOT_ENOUGH_REPLICAS"}'
         values: 0+1x20
-      - series: 'highwater_consumergroup_lag{job="highwater", namespace="a", app_kubernetes_io_instance="kafka", consumergroup="g", topic="t"}'
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", namespace="a", app_kubernetes_io_instance="kafka", consumergroup="g", topic="t"}'
         values: 0x20
-      - series: 'highwater_consumergroup_lag{job="highwater", namespace="a", app_kubernetes_io_instance="other", consumergroup="g", topic="t"}'
+      - series: 'highwater_consumergroup_oldest_unread_age_seconds{job="highwater", namespace="a", app_kubernetes_io_instance="other", consumergroup="g", topic="t"}'
         values: 20000x20
+      - series: 'kafka_consumergroup_members{job="highwater", namespace="a", app_kubernetes_io_instance="kafka", consumergroup="g"}'
+        values: 1x20
+      - series: 'kafka_consumergroup_members{job="highwater", namespace="a", app_kubernetes_io_instance="other", consumergroup="g"}'
+        values: 1x20
     promql_expr_test:
       - expr: count by (namespace, app_kubernetes_io_instance) (ALERTS{alertname="OfflinePartitions", alertstate="firing"})
         eval_time: 18m

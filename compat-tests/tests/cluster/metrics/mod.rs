@@ -8,6 +8,7 @@ mod prometheus;
 mod reassignments;
 mod share;
 mod streams;
+mod unread;
 mod values;
 
 use std::collections::BTreeMap;

@@ -45,7 +45,8 @@ pub(super) struct Prometheus {
 }
 
 impl Prometheus {
-    /// Scrapes these ports, and evaluates the alerts every second. No alert waits longer than that before it fires.
+    /// Scrapes these ports, and evaluates the alerts every second. No alert waits longer than that before it fires,
+    /// and no record longer before it counts as lag.
     ///
     /// A scrape may take as long as its interval. A node waits for a second for each of two kinds of answer from a broker
     /// that is down, so the interval has to be longer than that.
@@ -56,6 +57,7 @@ impl Prometheus {
             .unwrap();
         let at = |name| folder.path().join(name);
         let alerts = fs::read_to_string(shipped("alerts.yml")).unwrap();
+        let alerts = alerts.replace("[5m])) > 5 * 60", "[5m])) > 1");
         let wait = Regex::new(r"(?m)^( +for:) .*$").unwrap();
         fs::write(at("alerts.yml"), &*wait.replace_all(&alerts, "$1 1s")).unwrap();
         let targets = Vec::from_iter(targets.map(|port| format!("127.0.0.1:{port}")));

@@ -1,16 +1,19 @@
 //! Where logs begin and end, as their brokers say themselves.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use highwater_diagnosis::lag::{Waiting, decode_numbers, encode_numbers};
 use highwater_diagnosis::transport::unobserved;
 use highwater_wire::client::requests::{self, LATEST};
 use highwater_wire::kafka_names::error_label;
-use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse, Opaque};
 use kafka_protocol::messages::{FetchRequest, FetchResponse};
 
 /// Partitions, each as its topic's name and its index.
 pub type TopicPartitions = Vec<(Arc<str>, i32)>;
+/// Offsets, by the topic's name and the index of their partition.
+pub type Places = BTreeMap<(Arc<str>, i32), BTreeSet<i64>>;
 /// What a broker says of each replica: its offsets, or the name of an error.
 pub type Answer = BTreeMap<(Arc<str>, i32), Result<ReplicaOffsets, String>>;
 
@@ -50,6 +53,40 @@ where
 pub fn list_offsets(partitions: &TopicPartitions, timestamp: i64) -> ListOffsetsRequest {
     let partitions = partitions.iter().map(|(topic, index)| (&**topic, *index));
     requests::list_offsets(partitions, timestamp)
+}
+
+/// Asks a leader what waits for consumers at `places`.
+pub fn list_waiting(places: &Places) -> ListOffsetsRequest {
+    let partitions = places.keys().map(|(topic, index)| (&**topic, *index));
+    let mut request = requests::list_offsets(partitions, LATEST);
+    for topic in &mut request.topics {
+        let name: Arc<str> = topic.name.as_str().into();
+        for partition in &mut topic.partitions {
+            let offsets = places.get(&(Arc::clone(&name), partition.partition_index));
+            partition.waiting = offsets.map(|it| Opaque(encode_numbers(it.iter().copied()).into()));
+        }
+    }
+    request
+}
+
+/// What the response to [`list_waiting`] says, by topic, partition and offset. Apache Kafka says nothing.
+pub fn waiting_in(
+    response: &ListOffsetsResponse,
+    places: &Places,
+) -> Vec<((Arc<str>, i32, i64), Waiting)> {
+    let mut all = Vec::new();
+    for topic in &response.topics {
+        let name: Arc<str> = topic.name.as_str().into();
+        for partition in &topic.partitions {
+            let index = partition.partition_index;
+            let offsets = places.get(&(Arc::clone(&name), index));
+            if let Some((offsets, Opaque(field))) = offsets.zip(partition.waiting.as_ref()) {
+                let places = offsets.iter().map(|it| (Arc::clone(&name), index, *it));
+                all.extend(places.zip(decode_numbers(field).map(Waiting::of_number)));
+            }
+        }
+    }
+    all
 }
 
 fn list_log_ends(partitions: &TopicPartitions) -> ListOffsetsRequest {

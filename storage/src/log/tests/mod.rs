@@ -19,6 +19,7 @@ mod many_segments;
 mod model;
 mod moved_by_hand;
 mod mutation;
+mod next_record;
 mod outdated;
 mod read_ahead;
 mod read_errors;

@@ -311,6 +311,19 @@ impl GroupCoordinator {
             .read(|groups| look(groups.group(group_id).map(Group::offsets)))
     }
 
+    /// Those of `topics` that a group with members is known not to subscribe to. None if another broker coordinates it.
+    pub fn left_topics<'a>(
+        &self,
+        group_id: &str,
+        topics: impl Iterator<Item = &'a Arc<str>>,
+    ) -> BTreeSet<Arc<str>> {
+        let left = |groups: &GroupShard| {
+            let left = topics.filter(|topic| groups.has_left(group_id, topic));
+            left.cloned().collect()
+        };
+        (self.shard(group_id).and_then(|shard| shard.read(left))).unwrap_or_default()
+    }
+
     /// OffsetFetch: calls `look` with a group's committed offsets, and the partitions whose offset an open transaction
     /// may still change. The sender may name itself as a member of a consumer group, and must then have that member's
     /// epoch. Fails with COORDINATOR_LOAD_IN_PROGRESS until the records that were loaded are committed.

@@ -197,6 +197,19 @@ impl GroupShard {
         }
     }
 
+    /// Whether a group has members, and none of them subscribes to `topic`.
+    pub(crate) fn has_left(&self, group_id: &str, topic: &str) -> bool {
+        if let Some(group) = (self.consumers.get(group_id)).or(self.shares.appended.get(group_id)) {
+            return !group.is_empty() && !group.is_subscribed_to(topic);
+        }
+        // Until a rebalance ends, a classic group has the subscription of its last generation.
+        self.groups.get(group_id).is_some_and(|group| {
+            group.state == GroupState::Stable
+                && group.uses_consumer_protocol()
+                && !group.is_subscribed_to(topic)
+        })
+    }
+
     /// Deletes groups without members. An `Ok` result is final only once the reply to `token` reports success.
     pub(crate) fn delete_groups(
         &mut self,

@@ -135,7 +135,8 @@ impl Background {
     pub(super) fn start_sampling(&mut self, broker: &Arc<Broker>) {
         let records = Arc::downgrade(&broker.parts.records);
         let period = millis(highwater_diagnosis::samples::PERIOD_MS);
-        self.every("samples", period, period, move |replicas| {
+        // The first round tells the records from before the start from later ones.
+        self.every("samples", Duration::ZERO, period, move |replicas| {
             if let Some(records) = records.upgrade() {
                 records.readers.sample(replicas);
             }

@@ -1,7 +1,7 @@
 //! Metrics for Prometheus, under the names that the usual exporters give to Kafka's own.
 //!
-//! The parts count with plain atomics, and what a scrape shows is read at the scrape. Only `recent.rs` keeps anything
-//! from one scrape to the next.
+//! The parts count with plain atomics, and what a scrape shows is read at the scrape. Only `recent.rs` and
+//! `lag/ages.rs` keep anything from one scrape to the next.
 
 mod authorizer;
 mod broker;
@@ -39,7 +39,7 @@ pub use self::process::LINES_LEFT_OUT;
 pub use self::schema_registry::SchemaRegistryMetrics;
 
 use self::families::Families;
-use self::lag::Lags;
+use self::lag::{Ages, Lags};
 use self::recent::History;
 use crate::node::{Broker, Stage};
 
@@ -50,6 +50,8 @@ pub struct Metrics {
     runtime: Option<Handle>,
     history: Mutex<History>,
     leaders: Connections,
+    /// Those of the last scrape.
+    ages: Mutex<Arc<Ages>>,
 }
 
 impl Metrics {
@@ -62,14 +64,17 @@ impl Metrics {
             runtime: Handle::try_current().ok(),
             history: Mutex::default(),
             leaders: lag::leaders(&broker),
+            ages: Mutex::default(),
             broker,
         })
     }
 
     /// Asks other brokers what the lag of groups needs, and returns what writes the page.
     pub async fn scrape(self: Arc<Self>) -> WriteMetrics {
-        match Lags::of_cluster(&self.broker, &self.leaders).await {
+        let last_ages = Arc::clone(&self.ages.lock());
+        match Lags::of_cluster(&self.broker, &self.leaders, last_ages).await {
             Ok(lags) => Box::new(|| {
+                *self.ages.lock() = Arc::clone(&lags.ages);
                 Scrape {
                     metrics: Some(self),
                     lags: Some(lags),
@@ -84,7 +89,7 @@ impl Metrics {
     }
 
     /// All metrics as OpenMetrics text. It asks no other broker, so it has the lag of consumers only in the partitions
-    /// that this one leads, and none of share groups.
+    /// that this one leads, none of share groups, and no age of an unread record.
     pub fn page(self: Arc<Self>) -> Result<String, fmt::Error> {
         Scrape {
             metrics: Some(self),

@@ -1,10 +1,13 @@
 //! ListOffsets: offsets by timestamp, and the special ones (first, last, largest timestamp).
+//!
+//! For its metrics, a group coordinator also asks in a tagged field what [waits](crate::readers::waiting) at some offsets.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::About;
+use highwater_diagnosis::lag::{decode_numbers, encode_numbers};
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_network::RequestContext;
@@ -13,12 +16,14 @@ use highwater_wire::messages::list_offsets_request::ListOffsetsPartition;
 use highwater_wire::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
 };
-use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse, Opaque};
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
+use tokio::time::Instant;
 
 use super::partitions::{self, leader_epoch};
 use crate::part::RecordsPart;
+use crate::readers::waiting::search_deadline;
 use crate::readers::{Connection, Met};
 
 const LATEST: i64 = -1;
@@ -45,13 +50,14 @@ pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ListOffset
         .map(|partition| partition.partition_index);
     ctx.session.early_answers().on_positions_sought(numbers);
     // The ends of a log are in memory; any other look-up may have to read from disk.
-    let known = |timestamp| {
-        matches!(
-            timestamp,
-            LATEST | EARLIEST | EARLIEST_LOCAL | LATEST_TIERED | EARLIEST_PENDING_UPLOAD
-        )
+    let known = |asked: &ListOffsetsPartition| {
+        asked.waiting.is_none()
+            && matches!(
+                asked.timestamp,
+                LATEST | EARLIEST | EARLIEST_LOCAL | LATEST_TIERED | EARLIEST_PENDING_UPLOAD
+            )
     };
-    if partitions.map(|partition| partition.timestamp).all(known) {
+    if partitions.into_iter().all(known) {
         return Reply::Ready(ctx.encode(&answer(part, ctx, &request)));
     }
     let (part, ctx) = (Arc::clone(part), ctx.clone());
@@ -83,6 +89,7 @@ fn answer(
             .map(|p| (&topic.name, p.partition_index))
     });
     let duplicates: HashSet<_> = keys.filter(|key| !seen.insert(*key)).collect();
+    let deadline = search_deadline();
     let topics = request.topics.iter().map(|topic| {
         let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
         let partitions = topic.partitions.iter().map(|partition| {
@@ -91,7 +98,7 @@ fn answer(
             } else if duplicates.contains(&(&topic.name, partition.partition_index)) {
                 Err(ResponseError::InvalidRequest)
             } else {
-                look_up(part, ctx, request, &topic.name, partition)
+                look_up(part, ctx, request, &topic.name, partition, deadline)
             };
             result.unwrap_or_else(|error| {
                 ctx.refuse(error, About::topic(&topic.name), "");
@@ -121,13 +128,14 @@ fn not_found(partition_index: i32) -> ListOffsetsPartitionResponse {
 }
 
 /// Finds the offset that `asked` wants in one partition of `topic`, within what the requester's isolation level may
-/// see.
+/// see. No search for what waits begins after `deadline`.
 fn look_up(
     part: &RecordsPart,
     ctx: &RequestContext,
     request: &ListOffsetsRequest,
     topic: &str,
     asked: &ListOffsetsPartition,
+    deadline: Instant,
 ) -> Result<ListOffsetsPartitionResponse, ResponseError> {
     let query = query(asked.timestamp, ctx.api_version)?;
     let partition = partitions::by_name(part, topic, asked.partition_index)?;
@@ -155,7 +163,15 @@ fn look_up(
         }
         error => error,
     })?;
-    let response = not_found(asked.partition_index);
+    let mut response = not_found(asked.partition_index);
+    response.waiting = asked.waiting.as_ref().map(|Opaque(offsets)| {
+        let waiting = |offset| {
+            part.readers
+                .waiting(&partition, offset, deadline)
+                .to_number()
+        };
+        Opaque(encode_numbers(decode_numbers(offsets).map(waiting)).into())
+    });
     let Some(found) = found else {
         return Ok(response);
     };

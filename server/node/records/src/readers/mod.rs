@@ -14,6 +14,7 @@ mod report;
 mod slots;
 mod stored;
 mod traffic;
+pub(crate) mod waiting;
 mod writers;
 
 use std::collections::VecDeque;

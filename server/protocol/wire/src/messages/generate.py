@@ -36,6 +36,8 @@ APIS = [
 COMPLETE = {"OffsetCommitResponse", "OffsetFetchResponse"}
 # Highwater's own tagged fields, by `Struct` or `Parent.Struct`.
 OWN_FIELDS = {
+    "ListOffsetsPartition": ["Waiting"],
+    "ListOffsetsPartitionResponse": ["Waiting"],
     "WritableTxnMarkerTopic": ["Stamp", "Outcomes"],
     "WritableTxnMarkerPartitionResult": ["Ended"],
     "BrokerHeartbeatRequest": ["LogEnds", "Intact", "Shortages", "Handovers"],

@@ -16,7 +16,9 @@ pub mod list_offsets_request {
             partition_index: i32;
             current_leader_epoch: i32 = -1, in [4..];
             timestamp: i64;
-        }
+        } [
+            10075 => waiting: Option<Opaque>;
+        ]
     }
 }
 pub use list_offsets_request::ListOffsetsRequest;
@@ -39,7 +41,9 @@ pub mod list_offsets_response {
             timestamp: i64 = -1;
             offset: i64 = -1;
             leader_epoch: i32 = -1, in [4..];
-        }
+        } [
+            10075 => waiting: Option<Opaque>;
+        ]
     }
 }
 pub use list_offsets_response::ListOffsetsResponse;

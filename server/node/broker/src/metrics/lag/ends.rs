@@ -3,37 +3,18 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures_util::future::join_all;
-use highwater_host::task;
 use highwater_peer::connections::Connections;
 use highwater_peer::offsets::{TopicPartitions, list_offsets, log_ends};
 use highwater_peer::share::end_for_consumers;
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
 use highwater_wire::client::requests::{EARLIEST, LATEST};
-use highwater_wire::client::{Client, ClientConfig, ClientError};
-use tokio::time::timeout;
+use highwater_wire::client::{Client, ClientError};
 
-use super::SCRAPE_TIMEOUT;
+use super::leaders::ask_each;
 use super::offsets::Group;
 use crate::node::Broker;
-
-/// How long a call goes on without the scrape, so that a slow login still leaves a connection for the next.
-const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The connections over which [`Ends::ask_leaders`] asks.
-pub(in crate::metrics) fn leaders(broker: &Broker) -> Connections {
-    let config = broker.config.current();
-    let client = ClientConfig {
-        client_id: format!("broker-{}-metrics", config.node_id).into(),
-        // Before the call is given up: only a request that times out closes a dead connection.
-        request_timeout: CALL_TIMEOUT / 2,
-        ..config.console_client()
-    };
-    Connections::new(config.inter_broker_listener_name.clone(), client)
-}
 
 /// The offsets from the log start to the high watermark, by partition; `None` where they are not known.
 type TopicEnds = BTreeMap<i32, Option<Range<i64>>>;
@@ -77,32 +58,20 @@ impl Ends {
 
     /// Asks the leaders of the other partitions for their ends.
     pub(super) async fn ask_leaders(&mut self, image: &ClusterImage, leaders: &Connections) {
-        let elsewhere = std::mem::take(&mut self.elsewhere).into_iter();
-        let calls = elsewhere.filter_map(|(leader, partitions)| {
-            let client = leaders.to(image.broker(leader)?)?;
-            let call =
-                task::spawn(
-                    async move { timeout(CALL_TIMEOUT, readable(&client, &partitions)).await },
-                );
-            Some(async move { (leader, timeout(SCRAPE_TIMEOUT, call).await) })
-        });
-        for (leader, answer) in join_all(Vec::from_iter(calls)).await {
-            let Ok(Ok(Ok(Ok(ends)))) = answer else {
-                tracing::debug!(%leader, ?answer, "cannot get the partitions' end offsets for the consumer lag \
-                     metrics");
-                continue;
-            };
-            for ((topic, index), end) in ends {
-                let of_topic = self.topics.get_mut(&topic);
-                if let Some(known) = of_topic.and_then(|ends| ends.get_mut(&index)) {
-                    *known = Some(end);
-                }
+        let elsewhere = std::mem::take(&mut self.elsewhere);
+        let ask =
+            |client: Arc<Client>, partitions| async move { readable(&client, &partitions).await };
+        let answers = ask_each(image, leaders, elsewhere, ask).await;
+        for ((topic, index), end) in answers.into_iter().flatten() {
+            let of_topic = self.topics.get_mut(&topic);
+            if let Some(known) = of_topic.and_then(|ends| ends.get_mut(&index)) {
+                *known = Some(end);
             }
         }
     }
 
-    pub(super) fn of_topic(&self, topic: &str) -> Option<&TopicEnds> {
-        self.topics.get(topic)
+    pub(super) fn of(&self, topic: &str, index: i32) -> Option<&Range<i64>> {
+        self.topics.get(topic)?.get(&index)?.as_ref()
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A share group commits nothing. Its offset here is its start offset plus the records above that which are done.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
@@ -30,6 +30,18 @@ pub(super) struct Group {
     pub(super) id: GroupId,
     pub(super) members: usize,
     pub(super) topics: Vec<Commits>,
+    /// Those of `topics` to which none of its members subscribes any more.
+    left: BTreeSet<Arc<str>>,
+}
+
+impl Group {
+    pub(super) fn reads(&self, topic: &str) -> bool {
+        !self.left.contains(topic)
+    }
+
+    pub(super) fn read_topics(&self) -> impl Iterator<Item = &Commits> {
+        self.topics.iter().filter(|(topic, _)| self.reads(topic))
+    }
 }
 
 pub(super) struct GroupOffsets {
@@ -62,6 +74,7 @@ impl GroupOffsets {
             });
             match read {
                 Some(Ok(Some(topics))) => groups.push(Group {
+                    left: (broker.groups).left_topics(&id, topics.iter().map(|(name, _)| name)),
                     id,
                     members,
                     topics,

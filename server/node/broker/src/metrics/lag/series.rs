@@ -1,6 +1,7 @@
 //! Writes the offsets and lags of one scrape as series.
 
 use std::fmt;
+use std::time::Duration;
 
 use highwater_diagnosis::lag;
 
@@ -16,14 +17,11 @@ impl Lags {
     ) -> fmt::Result {
         // The labels, the committed offset and the lag: of partitions, and of whole topics.
         let (mut partitions, mut sums) = (Vec::new(), Vec::new());
-        let (mut readable_sums, mut unknown) = (Vec::new(), 0);
+        let (mut readable_sums, mut ages, mut unknown) = (Vec::new(), Vec::new(), 0);
         for group in &self.offsets.groups {
             for (topic, offsets) in &group.topics {
-                let (labels, ends) = (
-                    [("consumergroup", &*group.id), ("topic", &**topic)],
-                    self.ends.of_topic(topic),
-                );
-                let log_of = |index: i32| ends?.get(&index)?.as_ref();
+                let labels = [("consumergroup", &*group.id), ("topic", &**topic)];
+                let log_of = |index: i32| self.ends.of(topic, index);
                 let lag_of = |&(index, offset): &(i32, Option<i64>)| {
                     Some(lag::between(offset?, log_of(index)?.end))
                 };
@@ -31,17 +29,26 @@ impl Lags {
                     .iter()
                     .map(|each| Some(lag::readable(lag_of(each)?, log_of(each.0)?)));
                 readable_sums.extend(lag::sum(readable).map(|sum| (labels, sum)));
-                let mut offset_sum = Some(0_i64);
+                let (mut offset_sum, mut oldest) = (Some(0_i64), None);
                 for each @ &(index, offset) in offsets {
                     let lag = lag_of(each);
                     offset_sum = offset_sum
                         .zip(offset)
                         .map(|(sum, offset)| sum.saturating_add(offset));
-                    unknown += usize::from(lag.is_none());
+                    let age = offset.zip(log_of(index)).and_then(|(offset, log)| {
+                        if group.reads(topic) {
+                            self.ages.at((topic, index), offset, log)
+                        } else {
+                            Some(Duration::ZERO)
+                        }
+                    });
+                    oldest = oldest.max(age);
+                    unknown += usize::from(age.is_none());
                     if broker.metrics_config.is_per_partition {
                         partitions.push((labels, index.to_string(), offset, lag));
                     }
                 }
+                ages.extend(oldest.map(|age| (labels, age.as_secs_f64())));
                 sums.push((labels, offset_sum, lag::sum(offsets.iter().map(lag_of))));
             }
         }
@@ -85,6 +92,12 @@ impl Lags {
             readable_sums,
         )?;
         families.gauges(
+            "highwater_consumergroup_oldest_unread_age_seconds",
+            "For how long the oldest record of a topic that a group has not committed has been waiting, or 0 if there \
+             is none.",
+            ages,
+        )?;
+        families.gauges(
             "kafka_consumergroup_members",
             "Number of members in a group.",
             self.offsets
@@ -94,7 +107,7 @@ impl Lags {
         )?;
         families.gauge(
             "highwater_consumergroup_unknown_lags",
-            "Group offsets whose lag is unknown because a partition leader or a share coordinator did not respond.",
+            "Group offsets whose lag, or its age, is unknown because a partition leader or a share coordinator did not respond.",
             number(unknown),
         )?;
         families.gauge(

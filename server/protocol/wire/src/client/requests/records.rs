@@ -69,6 +69,7 @@ pub fn list_offsets<'a>(
             partition_index,
             current_leader_epoch: -1,
             timestamp,
+            waiting: None,
         };
         (topic, partition)
     });

@@ -5,6 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use highwater_types::disk::NoSpace;
+
 use crate::types::{TopicId, TopicPartition};
 
 /// An error with a file or directory. Cheap to clone, so that a partition can keep the reason why it is offline.
@@ -19,6 +21,9 @@ pub enum StorageError {
         path: PathBuf,
         source: Arc<io::Error>,
     },
+    /// A write was refused for lack of space, without being tried.
+    #[error("append in {log_dir}: {cause}", log_dir = log_dir.display())]
+    NoSpace { log_dir: PathBuf, cause: NoSpace },
     /// A file's contents are invalid.
     #[error("{path} is corrupt: {reason}", path = path.display())]
     Corrupt { path: PathBuf, reason: String },
@@ -83,7 +88,10 @@ impl StorageError {
 
     /// Whether the disk or the quota is full: the next try may work when there is space again.
     pub fn is_storage_full(&self) -> bool {
-        matches!(self, Self::Io { source, .. } if is_out_of_space(source))
+        match self {
+            Self::Io { source, .. } => is_out_of_space(source),
+            other => matches!(other, Self::NoSpace { .. }),
+        }
     }
 
     /// Whether the disk itself has failed, so that no log can be kept on it. A full disk is no such failure, nor is a
@@ -94,7 +102,7 @@ impl StorageError {
 
     /// Whether a call has failed for want of space, descriptors or memory, so that the next try may work.
     pub fn is_shortage(&self) -> bool {
-        matches!(self, Self::Io { .. }) && !self.is_disk_failure()
+        matches!(self, Self::Io { .. } | Self::NoSpace { .. }) && !self.is_disk_failure()
     }
 
     /// Whether the path of a call leads nowhere.

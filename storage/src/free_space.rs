@@ -7,9 +7,7 @@
 //! the disk full stops producers and followers too, until a trial write succeeds.
 
 use highwater_types::Room;
-
-/// The setting that chooses the floor.
-pub(crate) const FLOOR_KEY: &str = "log.dir.min.free.bytes";
+use highwater_types::disk::NoSpace;
 
 /// The automatic floor, without the part for each log. Half of it is what followers may lag behind their leaders.
 const BASE_FLOOR_BYTES: u64 = 64 << 20;
@@ -23,6 +21,13 @@ const MAX_ALLOWANCE_BYTES: u64 = 64 << 20;
 const MAX_TRIAL_BYTES: u64 = 4 << 20;
 /// A failed trial is repeated after this many looks, since it takes the last space for a moment.
 const LOOKS_BETWEEN_TRIALS: u32 = 5;
+/// A disk is nearly full when less than one part in this many of it is free, and less than [`SPARE_BYTES`].
+const SPARE_DIVISOR: u64 = 20;
+const SPARE_BYTES: u64 = 1 << 30;
+
+pub(crate) fn is_nearly_full(total_bytes: u64, usable_bytes: u64) -> bool {
+    usable_bytes < (total_bytes / SPARE_DIVISOR).min(SPARE_BYTES)
+}
 
 /// How much space producers have to leave free.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,26 +65,6 @@ impl Appender {
     pub(crate) fn is_among(self, stopped: usize) -> bool {
         (self as usize) < stopped
     }
-}
-
-/// Why an appender may not write.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NoSpace {
-    #[error(
-        "the disk is full: {free} bytes are free, and {FLOOR_KEY} keeps {floor} for groups, transactions and \
-         restarts. Delete a topic or records, or lower that setting"
-    )]
-    BelowFloor { free: u64, floor: u64 },
-    #[error(
-        "the disk is too full for {bytes} bytes: {free} are free, and {FLOOR_KEY} keeps {floor} for groups, \
-         transactions and restarts. Delete a topic or records, or lower that setting"
-    )]
-    TooLarge { bytes: u64, free: u64, floor: u64 },
-    #[error(
-        "the disk is full or its quota is reached: a write has failed, and records are refused until a trial write \
-         succeeds (unless {FLOOR_KEY} is 0). Delete a topic or records"
-    )]
-    WriteFailed,
 }
 
 /// What is known about the space of one log directory.

@@ -86,9 +86,9 @@ pub use checkpoint::file::Durability;
 pub use checkpoint::{check_seal, seal};
 pub use errors::{AppendError, ReadError, RecordError, RecordErrorKind, StorageError};
 pub use highwater_host::read_errors::{check_intact, write_intact};
-pub use highwater_types::Room;
 pub use highwater_types::log_config;
 pub use highwater_types::tags;
+pub use highwater_types::{DiskState, Room};
 pub use log::{
     AbortedTxn, AppendInfo, AppendOrigin, Log, LogRead, NextRecord, ProducerStateView,
     TimestampedOffset,

@@ -23,8 +23,6 @@ use crate::segment::Segment;
 use crate::types::TopicPartition;
 use crate::upkeep::DirUpkeep;
 
-pub(crate) use space::is_refusal;
-
 const LOCK_FILE: &str = ".lock";
 
 /// What forces files to disk. Tests put a disk in its place that fails.

@@ -4,7 +4,7 @@
 //! The metadata alone says who *may* lead. The reports only order those, so they never leave a partition without a
 //! leader and never make an election unclean.
 
-use highwater_types::{BrokerId, Room};
+use highwater_types::{BrokerId, DiskState, Room};
 use uuid::Uuid;
 
 use super::image::{ClusterImage, PartitionImage, TopicImage};
@@ -76,20 +76,20 @@ impl<'a> ElectionContext<'a> {
 
     /// The fitness of a replica in `directory` of broker `id`.
     pub(super) fn fitness(self, id: BrokerId, directory: Uuid) -> Fitness {
-        let reported = self.reported_room(id, directory);
+        let (disk, _) = self.reported_disk(id, directory).unwrap_or_default();
         let known = self.liveness.zip(self.image.broker(id));
         Fitness {
             is_heard: !known.is_some_and(|(liveness, it)| liveness.is_silent(id, it.epoch)),
             applies_metadata: !self.is_stalled(id),
-            room: reported.map_or(Room::Ample, |(room, _)| room),
+            room: disk.room,
         }
     }
 
-    /// The room of a replica in `directory` of broker `id`, and since when that broker has reported the same. `None`
+    /// The disk of a replica in `directory` of broker `id`, and since when that broker has reported the same room. `None`
     /// before its first heartbeat to this controller, and for a broker of Apache Kafka.
-    pub(super) fn reported_room(self, id: BrokerId, directory: Uuid) -> Option<(Room, i64)> {
-        let (shortages, since_ms) = self.liveness?.shortages(id, self.image.broker(id)?.epoch)?;
-        Some((shortages.room_in(directory), since_ms))
+    pub(super) fn reported_disk(self, id: BrokerId, directory: Uuid) -> Option<(DiskState, i64)> {
+        let (disks, since_ms) = self.liveness?.disks(id, self.image.broker(id)?.epoch)?;
+        Some((disks.of(directory), since_ms))
     }
 
     /// The metadata offset that broker `id` has last reported as applied.

@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use highwater_types::{BrokerEpoch, BrokerId};
 
-use super::full_disks::Shortages;
+use super::disks::DiskReport;
 use super::image::ClusterImage;
 
 /// How long brokers may be silent.
@@ -80,8 +80,8 @@ struct Session {
     behind_since_ms: Option<i64>,
     /// Offset at which its leaderships have moved, once it is in controlled shutdown.
     controlled_shutdown_offset: Option<i64>,
-    /// What its last heartbeat said about its disks, and since when they have said that.
-    shortages: Option<(Shortages, i64)>,
+    /// What its last heartbeat said about its disks, and since when their room has been the same.
+    disks: Option<(DiskReport, i64)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -176,18 +176,18 @@ impl BrokerLiveness {
         }
     }
 
-    /// Notes which log directories of a broker are short of space, by its latest heartbeat.
-    pub fn on_shortages(&mut self, id: BrokerId, epoch: BrokerEpoch, now: Shortages, now_ms: i64) {
+    /// Notes the states of a broker's log directories, by its latest heartbeat.
+    pub fn on_disks(&mut self, id: BrokerId, epoch: BrokerEpoch, now: DiskReport, now_ms: i64) {
         if let Some(session) = self.session_mut(id, epoch) {
-            session.shortages.take_if(|(known, _)| *known != now);
-            session.shortages.get_or_insert((now, now_ms));
+            let same = (session.disks.take()).filter(|(known, _)| known.has_same_room(&now));
+            session.disks = Some((now, same.map_or(now_ms, |(_, since_ms)| since_ms)));
         }
     }
 
-    /// The log directories of a broker that are short of space, and since when they are.
-    pub(super) fn shortages(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<(&Shortages, i64)> {
-        let (shortages, since_ms) = self.session(id, epoch)?.shortages.as_ref()?;
-        Some((shortages, *since_ms))
+    /// The states of a broker's log directories, and since when their room has been the same.
+    pub(super) fn disks(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<(&DiskReport, i64)> {
+        let (disks, since_ms) = self.session(id, epoch)?.disks.as_ref()?;
+        Some((disks, *since_ms))
     }
 
     /// Whether a broker with a live session has reported a full log directory.
@@ -196,8 +196,8 @@ impl BrokerLiveness {
             .sessions
             .values()
             .filter(|session| !self.has_expired(session, now_ms));
-        let mut reported = live.flat_map(|session| &session.shortages);
-        reported.any(|(shortages, _)| shortages.is_any_full())
+        let mut reported = live.flat_map(|session| &session.disks);
+        reported.any(|(disks, _)| disks.worst().is_full())
     }
 
     /// Notes that the connection of a broker's heartbeats has closed, which starts its grace
@@ -364,7 +364,7 @@ impl BrokerLiveness {
             metadata_offset: -1,
             behind_since_ms: None,
             controlled_shutdown_offset: None,
-            shortages: None,
+            disks: None,
         };
         self.sessions.insert(id, session);
         self.unheard.remove(&id);

@@ -5,10 +5,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 
 use arc_swap::ArcSwap;
-use highwater_storage::BrokerId;
-use uuid::Uuid;
+use highwater_storage::{BrokerId, DiskState};
 
-use crate::cluster::full_disks::DiskReport;
+use crate::cluster::disks::DiskReport;
 use crate::cluster::image::PartitionImage;
 use crate::state::room::Backlog;
 
@@ -67,26 +66,16 @@ impl FollowerDisks {
         });
     }
 
-    pub(super) fn is_any_full(&self) -> bool {
-        (self.reports.load().values()).any(|report| report.shortages.is_any_full())
-    }
-
-    /// Whether the replica of `partition` on `follower` lies on a full disk.
-    pub(super) fn is_full(&self, partition: &PartitionImage, follower: BrokerId) -> bool {
-        let directory = partition.directory_of(follower);
-        (self.reports.load().get(&follower)).is_some_and(|it| it.shortages.is_full(directory))
-    }
-
-    /// The least headroom on any disk of any follower.
-    pub(super) fn least_headroom(&self) -> u64 {
+    /// The worst of all disks of all followers, in each respect.
+    pub(super) fn worst(&self) -> DiskState {
         let reports = self.reports.load();
-        let each = reports.values().map(|it| it.headroom.of(Uuid::nil()));
-        each.min().unwrap_or(u64::MAX)
+        let each = reports.values().map(DiskReport::worst);
+        each.reduce(DiskState::worse).unwrap_or_default()
     }
 
-    /// The headroom for the replica of `partition` on `follower`; `u64::MAX` if it is unknown.
-    pub(super) fn headroom(&self, partition: &PartitionImage, follower: BrokerId) -> u64 {
+    /// The disk of the replica of `partition` on `follower`, if that has reported.
+    pub(super) fn of(&self, partition: &PartitionImage, follower: BrokerId) -> Option<DiskState> {
         let directory = partition.directory_of(follower);
-        (self.reports.load().get(&follower)).map_or(u64::MAX, |it| it.headroom.of(directory))
+        Some(self.reports.load().get(&follower)?.of(directory))
     }
 }

@@ -45,7 +45,6 @@ pub mod commit_wait;
 pub mod condition;
 pub mod context;
 mod deletion_queue;
-mod disk_space;
 pub mod error;
 pub mod fetcher;
 mod flush_queues;

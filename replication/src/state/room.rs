@@ -4,6 +4,7 @@
 //! committed any more, not even the marker of an open transaction. So the leader stops first.
 
 use highwater_storage::BrokerId;
+use highwater_types::disk::NoSpace;
 
 use super::leadership::LogOffsets;
 
@@ -11,25 +12,17 @@ use super::leadership::LogOffsets;
 /// backlogs too, and all brokers may share one disk.
 const BACKLOG_DIVISOR: u64 = 4;
 
-/// The brokers for whose full disks a leader refuses producers.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the disk is full on the brokers {0:?}, without which the partition has fewer than min.insync.replicas. Delete a \
-     topic or records, or lower log.dir.min.free.bytes"
-)]
-pub(crate) struct FullFollowers(Vec<i32>);
-
 /// Refuses producers unless `min_isr` members of `isr` have disks that are not full.
 pub(crate) fn check_followers(
     isr: &[BrokerId],
     min_isr: usize,
     is_full: impl Fn(BrokerId) -> bool,
-) -> Result<(), FullFollowers> {
+) -> Result<(), NoSpace> {
     let full = Vec::from_iter(isr.iter().filter(|id| is_full(**id)).map(|id| id.0));
     if full.is_empty() || isr.len() - full.len() >= min_isr {
         return Ok(());
     }
-    Err(FullFollowers(full))
+    Err(NoSpace::OnFollowers(full))
 }
 
 /// The least of the `headroom` of the in-sync followers, among the roomiest ones that the leader needs for `min_isr`.
@@ -116,7 +109,8 @@ mod tests {
         ] {
             let isr = Vec::from_iter(isr.iter().copied().map(BrokerId));
             let refusal = check_followers(&isr, min_isr, |id| full.contains(&id.0)).err();
-            let expected = (!refused_for.is_empty()).then(|| FullFollowers(refused_for.to_vec()));
+            let expected =
+                (!refused_for.is_empty()).then(|| NoSpace::OnFollowers(refused_for.to_vec()));
             assert_eq!(refusal, expected, "{isr:?} {min_isr} {full:?}");
         }
     }

@@ -262,9 +262,16 @@ impl Log {
         self.location.load().log_dir.left_for_followers()
     }
 
-    /// The same for producers, by the last measurement.
-    pub fn space_for_producers(&self) -> u64 {
-        self.location.load().log_dir.left_for(Appender::Producer)
+    /// Whether this log's disk is known to be nearly full, or nearly at its floor, once so many `bytes` are appended.
+    pub fn is_short_of_space(&self, bytes: u64) -> bool {
+        let config = self.config();
+        // The append may begin a segment.
+        let reserved_bytes = if config.preallocate {
+            config.segment_bytes.into()
+        } else {
+            0
+        };
+        (self.location().log_dir).is_short_of_space(bytes, reserved_bytes)
     }
 
     /// Whether this log's disk is at its floor of free space, or a write has found it full. Does not touch the disk.

@@ -2,19 +2,18 @@
 //!
 //! An append only counts down an allowance. The file system is asked when that is used up, and at each periodic look.
 
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize};
 
 use highwater_host::{aside, fs};
-use highwater_types::Room;
+use highwater_types::{DiskState, Room};
 use parking_lot::Mutex;
 
 use super::LogDir;
 use crate::errors::{StorageError, if_found};
-use crate::free_space::{Appender, Floor, FreeSpace, NoSpace};
+use crate::free_space::{Appender, Floor, FreeSpace, is_nearly_full};
 use crate::log_config::LogConfig;
 use crate::log_manager::{RESERVE_BYTES, RESERVE_FILE};
 use crate::segment::Segment;
@@ -60,9 +59,9 @@ impl LogDir {
             self.space.allowance.fetch_sub(bytes as i64, Relaxed);
         }
         let admitted = self.space.state.lock().admit(appender, bytes as u64);
-        admitted.map_err(|refusal| {
-            let error = io::Error::new(io::ErrorKind::StorageFull, refusal);
-            StorageError::io("append in", &self.path, error)
+        admitted.map_err(|cause| StorageError::NoSpace {
+            log_dir: self.path.clone(),
+            cause,
         })
     }
 
@@ -109,7 +108,7 @@ impl LogDir {
     /// Notes a [shortage](Self::note_shortage) if `error` says that the disk is full. That stops no producer, since the
     /// disk may lack only inodes, of which an append needs none.
     pub(crate) fn note_error(&self, error: &StorageError) {
-        if error.is_storage_full() && !is_refusal(error) {
+        if error.is_storage_full() && !matches!(error, StorageError::NoSpace { .. }) {
             self.note_shortage();
         }
     }
@@ -142,6 +141,25 @@ impl LogDir {
 
     pub(crate) fn room(&self) -> Room {
         self.space.state.lock().room()
+    }
+
+    /// The state of the disk, by the last measurements.
+    pub(crate) fn state(&self) -> DiskState {
+        DiskState {
+            room: self.room(),
+            headroom: self.left_for_followers(),
+        }
+    }
+
+    /// Whether the disk is known to be nearly full, or nearly at its floor, once so many `bytes` are appended and
+    /// `reserved_bytes` preallocated.
+    pub(crate) fn is_short_of_space(&self, bytes: u64, reserved_bytes: u64) -> bool {
+        let above_floor = self.left_for(Appender::Producer);
+        bytes >= above_floor - above_floor / 4
+            || aside::run(|| fs::space(&self.path)).is_ok_and(|disk| {
+                let left = disk.usable_bytes.saturating_sub(bytes + reserved_bytes);
+                is_nearly_full(disk.total_bytes, left)
+            })
     }
 
     pub(crate) fn measured_space(&self) -> Option<(u64, u64)> {
@@ -234,10 +252,4 @@ impl LogDir {
         });
         written.map_err(|error| StorageError::io("write", &path, error))
     }
-}
-
-/// Whether `error` comes from [`LogDir::claim`], and not from the disk.
-pub(crate) fn is_refusal(error: &StorageError) -> bool {
-    matches!(error, StorageError::Io { source, .. }
-        if source.get_ref().is_some_and(|cause| cause.is::<NoSpace>()))
 }

@@ -8,8 +8,8 @@ use highwater_host::clock;
 use parking_lot::{Condvar, Mutex};
 
 use super::LogManager;
+use crate::errors::StorageError;
 use crate::log::{CompactionError, DirtyRange, Log};
-use crate::log_dir::is_refusal;
 use crate::types::TopicPartition;
 
 /// How long a log whose compaction did not fit waits, unless there is more space.
@@ -280,7 +280,10 @@ impl LogManager {
             }
             Err(error) => {
                 tracing::warn!(topic_partition = %log.topic_partition(), %error, "compaction failed, trying again later");
-                if matches!(&error, CompactionError::Storage(error) if is_refusal(error)) {
+                if matches!(
+                    error,
+                    CompactionError::Storage(StorageError::NoSpace { .. })
+                ) {
                     let until_ms = now_ms.saturating_add(SPACE_WAIT_MS);
                     let mut postponed = self.passes.postponed.lock();
                     postponed.retain(|_, pass| now_ms < pass.until_ms);

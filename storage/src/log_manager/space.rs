@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use highwater_types::Room;
+use highwater_types::DiskState;
 
 use super::LogManager;
 
@@ -24,15 +24,9 @@ impl LogManager {
         })
     }
 
-    /// Each of `log.dirs` with its room. Does not touch the disk.
-    pub fn rooms(&self) -> impl Iterator<Item = (&Path, Room)> {
+    /// Each of `log.dirs` with the state of its disk. Does not touch the disk.
+    pub fn disk_states(&self) -> impl Iterator<Item = (&Path, DiskState)> {
         let dirs = self.data_dirs().iter();
-        dirs.map(|log_dir| (log_dir.path(), log_dir.room()))
-    }
-
-    /// [The space for followers](crate::Log::space_for_followers) in each log directory.
-    pub fn space_for_followers(&self) -> impl Iterator<Item = (&Path, u64)> {
-        let dirs = self.data_dirs().iter();
-        dirs.map(|log_dir| (log_dir.path(), log_dir.left_for_followers()))
+        dirs.map(|log_dir| (log_dir.path(), log_dir.state()))
     }
 }

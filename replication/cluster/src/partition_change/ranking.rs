@@ -21,8 +21,8 @@ use highwater_types::{BrokerId, Room};
 
 use super::{PartitionChangeBuilder, Transition};
 use crate::directories::LOST_DIRECTORY;
+use crate::disks::MEASURE_INTERVAL_MS;
 use crate::election_context::ElectionContext;
-use crate::full_disks::MEASURE_INTERVAL_MS;
 use crate::image::{BrokerRegistration, PartitionImage};
 
 /// A report unseats a leader only after it has stood this long. Disks tend to fill and to get room together, and by
@@ -100,8 +100,8 @@ pub(crate) fn relieves_full_leader(
     now_ms: i64,
 ) -> bool {
     let settled = |id: BrokerId| {
-        let (room, since_ms) = context.reported_room(id, partition.directory_of(id))?;
-        (now_ms - since_ms >= SETTLE_MS).then_some(room)
+        let (disk, since_ms) = context.reported_disk(id, partition.directory_of(id))?;
+        (now_ms - since_ms >= SETTLE_MS).then_some(disk.room)
     };
     partition.leader.and_then(settled) == Some(Room::Full)
         && settled(id) == Some(Room::Ample)

@@ -1,8 +1,9 @@
 //! Leaderships on disks that are short of space.
 
+use highwater_types::DiskState;
 use highwater_types::Room::{self, Ample, Full, Low};
 
-use super::super::full_disks::Shortages;
+use super::super::disks::DiskReport;
 use super::super::liveness::{BrokerLiveness, LivenessConfig};
 use super::*;
 
@@ -12,10 +13,14 @@ const LATER_MS: i64 = 2000;
 pub(super) fn reported(image: &ClusterImage, rooms: &[Room]) -> BrokerLiveness {
     let mut liveness = BrokerLiveness::new(LivenessConfig::new(9000), image, 0);
     for (id, room) in (1..).zip(rooms) {
-        let sent = Shortages::from_iter([(directory(id), *room)]).encode();
-        let shortages = Shortages::decode(&sent).expect("as encoded");
+        let state = DiskState {
+            room: *room,
+            ..DiskState::default()
+        };
+        let sent = DiskReport::from_iter([(directory(id), state)]).encode_shortages();
+        let disks = DiskReport::decode(&sent, &[]).expect("as encoded");
         let broker = image.broker(BrokerId(id)).expect("registered");
-        liveness.on_shortages(broker.id, broker.epoch, shortages, 0);
+        liveness.on_disks(broker.id, broker.epoch, disks, 0);
     }
     liveness
 }
@@ -61,7 +66,7 @@ fn a_full_leader_gets_time_to_report_that_it_has_room_again_too() {
     let image = three_replicas();
     let mut liveness = reported(&image, &[Full, Full, Full]);
     let broker = image.broker(BrokerId(2)).expect("registered");
-    liveness.on_shortages(broker.id, broker.epoch, Shortages::default(), LATER_MS);
+    liveness.on_disks(broker.id, broker.epoch, DiskReport::default(), LATER_MS);
     let context = ElectionContext::new(&image, &RULES, &liveness);
     let moved = |now_ms| Pass::FullLeaders { now_ms }.run(context, 10).0.len();
     assert_eq!([moved(LATER_MS + 1000), moved(2 * LATER_MS)], [0, 1]);

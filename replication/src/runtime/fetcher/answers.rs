@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use highwater_storage::StorageError;
+use highwater_storage::{Log, StorageError};
 
 use super::answered::{Answered, SlowStep, append};
 use super::followed::Followed;
 use super::session::FetchSession;
 use super::task::Fetcher;
 use crate::runtime::condition::Obstacle;
-use crate::runtime::disk_space::is_short_of_space;
 use crate::runtime::leader_endpoint::{FetchedPartition, FetchedRecords};
 use crate::runtime::partition::{FollowError, FollowerAppend};
 use crate::state::epoch_gaps::epoch_gaps;
@@ -140,7 +139,8 @@ impl Fetcher {
             FollowerStep::Append { .. } => {
                 let fetched = answer.ok()?;
                 let (partition, sent) = (&answered.followed.partition, answered.sent);
-                let preparation = partition.on_leader_removals(sent, &fetched, is_short_of_space);
+                let preparation =
+                    partition.on_leader_removals(sent, &fetched, Log::is_short_of_space);
                 if let Some(preparation) =
                     preparation.filter(|it| !it.keeps_answer() || log.hole.is_some())
                 {

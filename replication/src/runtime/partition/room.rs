@@ -1,11 +1,10 @@
 //! Applies [the rules for followers' disks](crate::state::room) to a leader.
 
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use highwater_storage::{AppendError, BrokerId, StorageError};
+use highwater_storage::{AppendError, BrokerId, DiskState, StorageError};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
@@ -21,14 +20,14 @@ const BACKLOG_WAIT: Duration = Duration::from_secs(1);
 impl Partition {
     /// Fails, as a full disk does, if the followers could not copy more records of producers.
     pub(super) fn check_room_on_followers(&self) -> Result<(), AppendError> {
-        if !self.context.follower_disks.is_any_full() {
+        if !self.context.follower_disks.worst().is_full() {
             return Ok(());
         }
         let view = self.view.load();
         let min_isr = view.min_isr().unwrap_or(0);
-        check_followers(&view.isr, min_isr, |id| self.is_full_on(id)).map_err(|refusal| {
-            let error = io::Error::new(io::ErrorKind::StorageFull, refusal);
-            StorageError::io("append in", self.log.log_dir(), error).into()
+        check_followers(&view.isr, min_isr, |id| self.disk_on(id).is_full()).map_err(|cause| {
+            let log_dir = self.log.log_dir();
+            StorageError::NoSpace { log_dir, cause }.into()
         })
     }
 
@@ -42,19 +41,19 @@ impl Partition {
         self.backlog.is_any()
             && disks.stalled_backlogs.load(Relaxed) == 0
             && (exceeds(self.log.space_for_followers())
-                || exceeds(disks.least_headroom()) && exceeds(self.needed_headroom()))
+                || exceeds(disks.worst().headroom) && exceeds(self.needed_headroom()))
     }
 
     fn needed_headroom(&self) -> u64 {
         let view = self.view.load();
         let followers = view.isr.iter().filter(|id| Some(**id) != view.leader);
-        let headroom = followers.map(|id| self.headroom_on(*id));
+        let headroom = followers.map(|id| self.disk_on(*id).headroom);
         needed_headroom(headroom.collect(), view.min_isr().unwrap_or(0))
     }
 
     /// Whether `follower` would refuse all records of this partition but markers.
     pub(super) fn has_no_room_on(&self, follower: BrokerId) -> bool {
-        !is_internal(&self.topic_partition.topic) && self.headroom_on(follower) == 0
+        !is_internal(&self.topic_partition.topic) && self.disk_on(follower).headroom == 0
     }
 
     /// Waits until the followers have the present records, or the role or the ISR changes, but at most a second. Returns
@@ -90,19 +89,15 @@ impl Partition {
 
     /// Whether the disk of `follower` is full, while this leader's still takes the records of producers.
     pub(super) fn is_short_of_room(&self, follower: BrokerId) -> bool {
-        self.context.follower_disks.is_any_full()
-            && self.is_full_on(follower)
+        self.context.follower_disks.worst().is_full()
+            && self.disk_on(follower).is_full()
             && !self.log.is_disk_full()
     }
 
-    fn is_full_on(&self, follower: BrokerId) -> bool {
-        self.with_image(|partition| self.context.follower_disks.is_full(partition, follower))
-            .unwrap_or(false)
-    }
-
-    fn headroom_on(&self, follower: BrokerId) -> u64 {
-        self.with_image(|partition| self.context.follower_disks.headroom(partition, follower))
-            .unwrap_or(u64::MAX)
+    /// What `follower` has reported about the disk of its replica.
+    fn disk_on(&self, follower: BrokerId) -> DiskState {
+        let reported = self.with_image(|it| self.context.follower_disks.of(it, follower));
+        reported.flatten().unwrap_or_default()
     }
 
     pub(super) fn with_image<R>(&self, look: impl FnOnce(&PartitionImage) -> R) -> Option<R> {

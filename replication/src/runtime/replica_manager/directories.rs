@@ -25,7 +25,7 @@ use crate::cluster::assign_dirs::DirectoryAssignment;
 use crate::cluster::directories::{
     LOST_DIRECTORY, ReplicaLocation, is_unassigned, wanted_directory,
 };
-use crate::cluster::full_disks::{DiskReport, Shortages};
+use crate::cluster::disks::DiskReport;
 use crate::cluster::image::PartitionImage;
 use crate::cluster::topic_name::is_internal;
 use crate::runtime::partition::Partition;
@@ -241,45 +241,35 @@ impl ReplicaManager {
     pub fn look_for_space(&self) {
         self.logs.look_at_space();
         // The controller replaces a full leader. Its successor must first have the records that `acks=1` has acknowledged.
-        let now = self.shortages_with(|path, _| {
+        let now = self.disk_report_with(|path, _| {
             let is_ahead = |partition: &Partition| {
                 partition.log().log_dir() == path && partition.has_backlog_of_producers()
             };
             self.partitions_where(is_ahead).is_empty()
         });
-        if std::mem::replace(&mut *self.last_shortages.lock(), now.clone()) != now {
+        if !std::mem::replace(&mut *self.last_disks.lock(), now.clone()).has_same_room(&now) {
             self.leaderless.due.notify_one();
         }
     }
 
-    /// The log directories that are short of space. Does not touch the disk.
-    pub fn shortages(&self) -> Shortages {
-        self.shortages_with(|_, _| true)
+    /// The states of the log directories. Does not touch the disk.
+    pub fn disk_report(&self) -> DiskReport {
+        self.disk_report_with(|_, _| true)
     }
 
     /// The same for heartbeats, where a full directory counts as low until its followers have caught up.
-    pub fn shortages_for_controller(&self) -> Shortages {
-        self.shortages_with(|_, id| self.last_shortages.lock().is_full(id))
+    pub fn disk_report_for_controller(&self) -> DiskReport {
+        self.disk_report_with(|_, id| self.last_disks.lock().of(id).is_full())
     }
 
-    /// What this broker's fetches tell their leaders. Does not touch the disk.
-    pub fn disk_report(&self) -> DiskReport {
+    fn disk_report_with(&self, may_be_full: impl Fn(&Path, Uuid) -> bool) -> DiskReport {
         let ids = self.directory_ids.get();
-        let left = self.logs.space_for_followers();
-        let left = left.filter_map(|(path, bytes)| Some((*ids?.get(path)?, bytes)));
-        DiskReport {
-            shortages: self.shortages(),
-            headroom: left.collect(),
-        }
-    }
-
-    fn shortages_with(&self, may_be_full: impl Fn(&Path, Uuid) -> bool) -> Shortages {
-        let ids = self.directory_ids.get();
-        let short = self.logs.rooms().filter(|(_, room)| *room != Room::Ample);
-        let reported = short.filter_map(|(path, room)| {
+        let reported = self.logs.disk_states().filter_map(|(path, mut state)| {
             let id = *ids?.get(path)?;
-            let is_full = room == Room::Full && may_be_full(path, id);
-            Some((id, if is_full { Room::Full } else { Room::Low }))
+            if state.is_full() && !may_be_full(path, id) {
+                state.room = Room::Low;
+            }
+            Some((id, state))
         });
         reported.collect()
     }

@@ -62,7 +62,7 @@ pub use super::topic_settings::LogDefaults;
 use super::topic_settings::{topic_settings, warn_of_unusable};
 use crate::cluster::deletions::newly_recorded;
 use crate::cluster::delta::ClusterDelta;
-use crate::cluster::full_disks::Shortages;
+use crate::cluster::disks::DiskReport;
 use crate::cluster::image::{ClusterImage, ResourceType};
 use crate::cluster::log_ends::LogEndReport;
 
@@ -99,8 +99,8 @@ pub struct ReplicaManager {
     move_started: Notify,
     failed: FailedLogs,
     leaderless: Leaderless,
-    /// The log directories that were short of space at the last look, as the controller is told.
-    last_shortages: Mutex<Shortages>,
+    /// The states of the log directories at the last look, as the controller is told.
+    last_disks: Mutex<DiskReport>,
 }
 
 impl ReplicaManager {
@@ -127,7 +127,7 @@ impl ReplicaManager {
             move_started: Notify::new(),
             failed: FailedLogs::default(),
             leaderless: Leaderless::default(),
-            last_shortages: Mutex::default(),
+            last_disks: Mutex::default(),
         }
     }
 

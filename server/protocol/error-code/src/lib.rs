@@ -29,6 +29,7 @@ impl ErrorCode for StorageError {
             Self::OffsetOutOfRange { .. } => ResponseError::OffsetOutOfRange,
             Self::InconsistentTopicId { .. } => ResponseError::InconsistentTopicId,
             Self::Io { .. }
+            | Self::NoSpace { .. }
             | Self::Corrupt { .. }
             | Self::DirectoryInUse { .. }
             | Self::Offline { .. } => ResponseError::KafkaStorageError,

@@ -1,9 +1,10 @@
 //! What a leader sends to a follower that cannot append.
 
+use highwater_storage::DiskState;
 use uuid::Uuid;
 
 use super::*;
-use crate::cluster::full_disks::DiskReport;
+use crate::cluster::disks::DiskReport;
 use crate::cluster::records::{PartitionRecord, TopicRecord};
 
 #[test]
@@ -30,12 +31,11 @@ fn a_follower_without_room_is_sent_no_more_than_markers() {
     }
 
     let is_sent = |headroom, can_append, offset| {
-        let report = DiskReport {
-            headroom: [(Uuid::from_u128(1 << 100), headroom)]
-                .into_iter()
-                .collect(),
-            ..DiskReport::default()
+        let state = DiskState {
+            headroom,
+            ..DiskState::default()
         };
+        let report = DiskReport::from_iter([(Uuid::from_u128(1 << 100), state)]);
         fixture.context.follower_disks().report(B3, report, || true);
         let mut follower = follower_read(B3, offset, true);
         follower.fetch.can_append = can_append;

@@ -15,8 +15,9 @@ use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_controller::metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_host::clock::now_ms;
 use highwater_host::{clock, task};
-use highwater_replication::cluster::full_disks::MEASURE_INTERVAL_MS;
+use highwater_replication::cluster::disks::MEASURE_INTERVAL_MS;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
+use highwater_storage::Room;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinHandle, JoinSet};
@@ -67,7 +68,7 @@ impl Background {
         // Producers do not wait for the next regular run if segments are due, as after an operator has lowered a retention.
         let name = "retention on full disks";
         background.every(name, first, HOUSEKEEPING_INTERVAL, |replicas| {
-            if !replicas.shortages().is_empty() {
+            if replicas.disk_report().worst().room != Room::Ample {
                 run_retention(replicas);
             }
         });

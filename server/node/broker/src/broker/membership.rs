@@ -11,7 +11,7 @@ use highwater_peer::directory_assignments::{send_assignments, tell_directories};
 use highwater_peer::leader_endpoint::PeerEndpoints;
 use highwater_peer::lifecycle::{BrokerLifecycle, LifecycleEnded};
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::full_disks::DiskReport;
+use highwater_replication::cluster::disks::DiskReport;
 use highwater_replication::runtime::replica_manager::Peers;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::full_disks::DiskReport;
+use highwater_replication::cluster::disks::DiskReport;
 use highwater_replication::runtime::BoxFuture;
 use highwater_replication::runtime::leader_endpoint::{
     FetchRequest, FetchResponse, LeaderEndpoint, LeaderEndpointError, LeaderEndpointFactory,
@@ -30,7 +30,7 @@ use crate::connections::Connections;
 type Image = dyn Fn() -> Arc<ClusterImage> + Send + Sync;
 /// Takes a leader, and whether it answers fetches.
 type OnContact = dyn Fn(BrokerId, bool) + Send + Sync;
-/// Returns how much room this broker's log directories have.
+/// Returns the states of this broker's log directories.
 type OwnDisks = dyn Fn() -> DiskReport + Send + Sync;
 
 /// Makes endpoints, each with a connection of its own.

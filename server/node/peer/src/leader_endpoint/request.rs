@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use highwater_replication::cluster::full_disks::DiskReport;
+use highwater_replication::cluster::disks::DiskReport;
 use highwater_replication::runtime::leader_endpoint::{
     FetchPartition, FetchRequest, ReplicaOffset,
 };
@@ -56,8 +56,8 @@ pub(super) fn fetch(request: FetchRequest, disks: &DiskReport) -> messages::Fetc
         .with_session_epoch(request.session_epoch)
         .with_topics(topics.collect())
         .with_forgotten_topics_data(forgotten.collect())
-        .with_unknown_tagged_field(ROOM_TAG, disks.shortages.encode().into())
-        .with_unknown_tagged_field(HEADROOM_TAG, disks.headroom.encode().into())
+        .with_unknown_tagged_field(ROOM_TAG, disks.encode_shortages().into())
+        .with_unknown_tagged_field(HEADROOM_TAG, disks.encode_headroom().into())
 }
 
 fn fetch_partition(partition: &FetchPartition) -> fetch_request::FetchPartition {

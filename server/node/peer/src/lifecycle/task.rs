@@ -278,8 +278,9 @@ impl BrokerLifecycle {
                         gives_way = (gives_way && is_behind())
                             || self.replicas.get().is_some_and(|it| it.wants_fence());
                         let (log_ends, intact) = self.log_ends().unzip();
-                        let shortages = (self.replicas.get())
-                            .map(|replicas| replicas.shortages_for_controller().encode());
+                        let shortages = (self.replicas.get()).map(|replicas| {
+                            replicas.disk_report_for_controller().encode_shortages()
+                        });
                         let handovers = (self.replicas.get())
                             .map(|replicas| replicas.handovers().encode())
                             .filter(|field| !field.is_empty());

@@ -6,7 +6,7 @@ use highwater_controller::replication_defaults;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::ElectionContext;
 use highwater_replication::cluster::cordon::cordon_record;
-use highwater_replication::cluster::full_disks::Shortages;
+use highwater_replication::cluster::disks::DiskReport;
 use highwater_replication::cluster::handovers::Handovers;
 use highwater_replication::cluster::heartbeat::{
     BrokerControlState, BrokerHeartbeat, broker_heartbeat,
@@ -41,7 +41,7 @@ pub(super) async fn handle(
     let log_ends = request.log_ends.as_ref().map_or(&[][..], |field| &field.0);
     let intact = request.intact.as_ref().map_or(&[][..], |field| &field.0);
     let handovers = request.handovers.as_ref().map_or(&[][..], |field| &field.0);
-    let shortages = (request.shortages.as_ref()).map(|field| Shortages::decode(&field.0));
+    let disks = (request.shortages.as_ref()).map(|field| DiskReport::decode(&field.0, &[]));
     let cordoned = if ctx.api_version >= CORDONS {
         request.cordoned_log_dirs.clone()
     } else {
@@ -51,17 +51,17 @@ pub(super) async fn handle(
     let controller_epoch = active_epoch(&part.controller)?;
     let reports = decode_reports(log_ends, intact).map_err(|_| ResponseError::InvalidRequest)?;
     let handovers = Handovers::decode(handovers).map_err(|_| ResponseError::InvalidRequest)?;
-    let shortages = shortages
+    let disks = disks
         .transpose()
         .map_err(|_| ResponseError::InvalidRequest)?;
-    let is_full = shortages.as_ref().is_some_and(Shortages::is_any_full);
+    let is_full = disks.as_ref().is_some_and(|it| it.worst().is_full());
     let (id, epoch) = (heartbeat.id, heartbeat.epoch);
     // Renews the session before the heartbeat is queued, so that a busy controller does not take its brokers for dead.
     with_sessions(part, |liveness, image, now_ms| {
         let offset = heartbeat.current_metadata_offset;
         liveness.on_heartbeat(image, id, epoch, offset, now_ms);
-        if let Some(shortages) = shortages {
-            liveness.on_shortages(id, epoch, shortages, now_ms);
+        if let Some(disks) = disks {
+            liveness.on_disks(id, epoch, disks, now_ms);
         }
     })?;
     if is_full {

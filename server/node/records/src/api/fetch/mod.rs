@@ -37,7 +37,7 @@ use bytes::Bytes;
 use highwater_diagnosis::transport;
 use highwater_host::{clock, task};
 use highwater_network::RequestContext;
-use highwater_replication::cluster::full_disks::{DiskReport, Headroom, Shortages};
+use highwater_replication::cluster::disks::DiskReport;
 use highwater_replication::runtime::read::ReadIsolation;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
 use highwater_security::quotas::QuotaKind;
@@ -164,7 +164,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     }))
 }
 
-/// Tells this broker's leaders how much room the disks of `follower` have. Its session may have no partition to check.
+/// Tells this broker's leaders the states of the disks of `follower`. Its session may have no partition to check.
 fn note_disks(
     part: &RecordsPart,
     ctx: &RequestContext,
@@ -177,17 +177,10 @@ fn note_disks(
             .get(&tag)
             .map_or(&[][..], |it| it)
     };
-    let (Ok(shortages), Ok(headroom)) = (
-        Shortages::decode(field(ROOM_TAG)),
-        Headroom::decode(field(HEADROOM_TAG)),
-    ) else {
+    let Ok(disks) = DiskReport::decode(field(ROOM_TAG), field(HEADROOM_TAG)) else {
         return tracing::debug!(%follower, "cannot read what a fetch says about the follower's disks");
     };
     let context = part.replicas.context();
-    let disks = DiskReport {
-        shortages,
-        headroom,
-    };
     (context.follower_disks()).report(follower, disks, || {
         follower != context.local_broker()
             && context.image().broker(follower).is_some()

@@ -153,6 +153,9 @@ impl Refusal {
                 },
             ) if !record_errors.is_empty() => (Some(message), record_errors),
             // Without the path, which is not every producer's to know.
+            PartitionError::Append(AppendError::Storage(StorageError::NoSpace {
+                cause, ..
+            })) => (Some(cause.to_string()), Vec::new()),
             PartitionError::Append(AppendError::Storage(
                 ref error @ StorageError::Io { ref source, .. },
             )) if error.is_storage_full() => (Some(source.to_string()), Vec::new()),

@@ -1,6 +1,7 @@
 //! One of `log.dirs`: its lock, its checkpoints, its journal, and the files in it that wait to be unlinked.
 
 mod space;
+mod syncs;
 
 use std::fmt;
 use std::fs::File;
@@ -98,6 +99,7 @@ pub(crate) struct LogDir {
     synced_changes: AtomicU64,
     waiting: Mutex<Vec<Waiting>>,
     space: space::Space,
+    syncs: Mutex<syncs::Syncs>,
     /// Why the directory counts as gone, which it then does until a restart.
     loss: OnceLock<StorageError>,
     failure_listener: OnceLock<FailureListener>,
@@ -149,6 +151,7 @@ impl LogDir {
             synced_changes: AtomicU64::new(0),
             waiting: Mutex::new(Vec::new()),
             space: space::Space::new(),
+            syncs: Mutex::default(),
             loss: OnceLock::new(),
             failure_listener: OnceLock::new(),
             upkeep: DirUpkeep::default(),
@@ -171,7 +174,7 @@ impl LogDir {
     pub(crate) fn sync_if_changed(&self) -> Result<(), SyncError> {
         let changes = self.changes.load(Ordering::Acquire);
         if self.synced_changes.load(Ordering::Acquire) < changes {
-            self.disk.sync_dir(&self.path)?;
+            self.time_sync(|| self.disk.sync_dir(&self.path))?;
             self.synced_changes.fetch_max(changes, Ordering::AcqRel);
         }
         Ok(())

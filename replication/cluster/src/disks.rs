@@ -1,11 +1,13 @@
 //! What a broker reports about its disks, in its heartbeats and its fetches.
 //!
-//! A replica on a full disk is an ordinary one in the metadata: it has all records that it had, and may be elected. The
+//! A replica on a full or slow disk is an ordinary one in the metadata: it has all records that it had, and may be elected. The
 //! state of a disk is only in these reports, so it costs no record of the metadata log, and a new controller knows of it
 //! after one heartbeat.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use highwater_types::disk::{Pace, SyncTime};
 use highwater_types::primitives::{ReadError, Reader};
 use highwater_types::{DiskState, Room};
 use uuid::Uuid;
@@ -78,8 +80,21 @@ impl DiskReport {
         out
     }
 
+    /// The value of a tagged field: for each directory its id, its pace, 1 if it is steady or else 0, and the ms of a
+    /// typical sync.
+    pub fn encode_sync_times(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        for (id, DiskState { syncs, .. }) in &self.0 {
+            let typical_ms = u32::try_from(syncs.typical.as_millis()).unwrap_or(u32::MAX);
+            out.extend(id.as_bytes());
+            out.extend([syncs.pace as u8, u8::from(syncs.is_steady)]);
+            out.extend(typical_ms.to_be_bytes());
+        }
+        out
+    }
+
     /// Reads the tagged fields of a request. One that it lacks is empty.
-    pub fn decode(shortages: &[u8], headroom: &[u8]) -> Result<Self, ReadError> {
+    pub fn decode(shortages: &[u8], headroom: &[u8], sync_times: &[u8]) -> Result<Self, ReadError> {
         let mut report = Self::default();
         report.read(shortages, |state, reader| {
             let [is_full] = reader.array()?;
@@ -88,6 +103,19 @@ impl DiskReport {
         })?;
         report.read(headroom, |state, reader| {
             state.headroom = u64::from_be_bytes(reader.array()?);
+            Ok(())
+        })?;
+        report.read(sync_times, |state, reader| {
+            let [pace, is_steady] = reader.array()?;
+            state.syncs = SyncTime {
+                pace: match pace {
+                    1 => Pace::Recovering,
+                    2 => Pace::Slow,
+                    _ => Pace::Fast,
+                },
+                typical: Duration::from_millis(u32::from_be_bytes(reader.array()?).into()),
+                is_steady: is_steady == 1,
+            };
             Ok(())
         })?;
         Ok(report)

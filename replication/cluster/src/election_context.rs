@@ -28,6 +28,8 @@ pub(super) struct Fitness {
     /// A stalled broker never learns that it leads, which is worse than refusing producers.
     pub(super) applies_metadata: bool,
     pub(super) room: Room,
+    /// A slow disk delays producers, which is better than refusing them.
+    pub(super) is_fast: bool,
 }
 
 impl<'a> ElectionContext<'a> {
@@ -76,12 +78,13 @@ impl<'a> ElectionContext<'a> {
 
     /// The fitness of a replica in `directory` of broker `id`.
     pub(super) fn fitness(self, id: BrokerId, directory: Uuid) -> Fitness {
-        let (disk, _) = self.reported_disk(id, directory).unwrap_or_default();
+        let disk = self.disk(id, directory);
         let known = self.liveness.zip(self.image.broker(id));
         Fitness {
             is_heard: !known.is_some_and(|(liveness, it)| liveness.is_silent(id, it.epoch)),
             applies_metadata: !self.is_stalled(id),
             room: disk.room,
+            is_fast: !disk.is_slow(),
         }
     }
 
@@ -90,6 +93,18 @@ impl<'a> ElectionContext<'a> {
     pub(super) fn reported_disk(self, id: BrokerId, directory: Uuid) -> Option<(DiskState, i64)> {
         let (disks, since_ms) = self.liveness?.disks(id, self.image.broker(id)?.epoch)?;
         Some((disks.of(directory), since_ms))
+    }
+
+    /// The same disk, which counts as sound until it is reported.
+    pub(super) fn disk(self, id: BrokerId, directory: Uuid) -> DiskState {
+        let (disk, _) = self.reported_disk(id, directory).unwrap_or_default();
+        disk
+    }
+
+    /// Whether broker `id` has sent a heartbeat at `since_ms` or later.
+    pub(super) fn is_heard_since(self, id: BrokerId, since_ms: i64) -> bool {
+        let known = self.liveness.zip(self.image.broker(id));
+        known.and_then(|(liveness, it)| liveness.last_contact_ms(id, it.epoch)) >= Some(since_ms)
     }
 
     /// The metadata offset that broker `id` has last reported as applied.

@@ -3,12 +3,18 @@
 
 use highwater_types::BrokerId;
 
+use super::disks::MEASURE_INTERVAL_MS;
 use super::elect_leaders::{ElectionType, elect};
 use super::election_context::ElectionContext;
 use super::image::PartitionImage;
 use super::partition_change::{Election, LastResort, PartitionChangeBuilder, relieves_full_leader};
 use super::records::{MetadataRecord, PartitionChangeRecord};
+use super::slow_disks::isr_without_slow;
 use super::topic_rules::TopicRules;
+
+/// An older report does not prove that a disk is fast: it may have turned slow together with another. While one is slow,
+/// all brokers report after each measurement.
+const MAX_REPORT_AGE_MS: i64 = 2 * MEASURE_INTERVAL_MS;
 
 /// What a pass is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,9 +24,9 @@ pub enum Pass {
     /// Elects leaders for leaderless partitions whose topic allows unclean elections. Those whose replicas' logs can be
     /// compared are left to [`unclean_recovery`](crate::unclean_recovery).
     Unclean,
-    /// Moves leaderships from full disks to in-sync replicas with ample room. Where there is none, the leader stays and
-    /// serves reads. No ISR changes.
-    FullLeaders { now_ms: i64 },
+    /// Takes the replicas on [slow disks](crate::slow_disks) out of the ISRs that can do without them, and moves leaderships
+    /// from full disks to in-sync replicas with ample room. Where there is none, a full leader stays and serves reads.
+    AilingDisks { now_ms: i64 },
     /// Moves leaderships away from stalled brokers, which never learn of the partitions that they are elected for. They
     /// are not fenced, because disks tend to fill at the same time, and what only they have can still be read.
     StalledLeaders,
@@ -42,10 +48,10 @@ impl Pass {
         match self {
             Self::Preferred => true,
             Self::Unclean => partition.leader.is_none(),
-            Self::FullLeaders { now_ms } => {
-                let mut isr = partition.isr.iter();
-                isr.any(|id| relieves_full_leader(context, partition, *id, now_ms))
-            }
+            Self::AilingDisks { now_ms } => partition.isr.iter().any(|&id| {
+                context.disk(id, partition.directory_of(id)).is_slow()
+                    || relieves_full_leader(context, partition, id, now_ms)
+            }),
             Self::StalledLeaders => partition.leader.is_some_and(|id| context.is_stalled(id)),
         }
     }
@@ -74,8 +80,11 @@ impl Pass {
             Self::Preferred => as_if_asked(ElectionType::Preferred),
             Self::Unclean if rules.unclean_leader_election => as_if_asked(ElectionType::Unclean),
             Self::Unclean => None,
-            Self::FullLeaders { now_ms } => {
+            Self::AilingDisks { now_ms } => {
                 let change = builder().election(Election::AwayFromFullDisk { now_ms });
+                if let Some(isr) = faster_isr(context, rules, partition, now_ms) {
+                    return change.target_isr(isr).build();
+                }
                 change.has_challenger().then(|| change.build())?
             }
             Self::StalledLeaders => {
@@ -84,6 +93,25 @@ impl Pass {
             }
         }
     }
+}
+
+/// The ISR without the members whose disks are too slow, if there are such.
+fn faster_isr(
+    context: ElectionContext<'_>,
+    rules: &TopicRules,
+    partition: &PartitionImage,
+    now_ms: i64,
+) -> Option<Vec<BrokerId>> {
+    partition.leader?;
+    let with_disk = |&id: &BrokerId| (id, context.disk(id, partition.directory_of(id)));
+    let members = Vec::from_iter(partition.isr.iter().map(with_disk));
+    let isr = isr_without_slow(&members, rules.min_isr_of(partition))?;
+    let is_sound = |id: &BrokerId| {
+        context.is_heard_since(*id, now_ms - MAX_REPORT_AGE_MS) && !context.is_stalled(*id)
+    };
+    // A reassignment ends only once the replicas that it adds are in sync.
+    let stays = |id: &BrokerId| isr.contains(id) || !partition.isr.contains(id);
+    (isr.iter().all(is_sound) && partition.adding_replicas.iter().all(stays)).then_some(isr)
 }
 
 /// The ISR without its stalled members. `None` unless `min.insync.replicas` of the others have applied more metadata than

@@ -89,6 +89,7 @@ pub mod replay;
 pub mod risky_elections;
 pub mod scram;
 pub mod shrink_isr;
+pub mod slow_disks;
 mod spread;
 mod to_records;
 pub mod topic_name;

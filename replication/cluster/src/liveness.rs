@@ -18,7 +18,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_types::{BrokerEpoch, BrokerId};
+use highwater_types::{BrokerEpoch, BrokerId, DiskState};
 
 use super::disks::DiskReport;
 use super::image::ClusterImage;
@@ -190,14 +190,20 @@ impl BrokerLiveness {
         Some((disks, *since_ms))
     }
 
-    /// Whether a broker with a live session has reported a full log directory.
-    pub fn is_any_disk_full(&self, now_ms: i64) -> bool {
+    /// The worst of the log directories that brokers with a live session have reported, in each respect.
+    pub fn worst_disk(&self, now_ms: i64) -> DiskState {
         let live = self
             .sessions
             .values()
             .filter(|session| !self.has_expired(session, now_ms));
-        let mut reported = live.flat_map(|session| &session.disks);
-        reported.any(|(disks, _)| disks.worst().is_full())
+        let reported = live.flat_map(|session| &session.disks);
+        let each = reported.map(|(disks, _)| disks.worst());
+        each.reduce(DiskState::worse).unwrap_or_default()
+    }
+
+    /// When a broker last made contact.
+    pub(super) fn last_contact_ms(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<i64> {
+        Some(self.session(id, epoch)?.last_contact_ms)
     }
 
     /// Notes that the connection of a broker's heartbeats has closed, which starts its grace

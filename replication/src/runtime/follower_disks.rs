@@ -1,4 +1,4 @@
-//! What a broker knows about the disks of its followers, for the rules in `state::room`.
+//! What a broker knows about the disks of its followers, for the rules in `state::room` and `cluster::slow_disks`.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -14,12 +14,19 @@ use crate::state::room::Backlog;
 /// The followers' reports, and what they have yet to copy.
 #[derive(Debug, Default)]
 pub struct FollowerDisks {
-    reports: ArcSwap<BTreeMap<BrokerId, DiskReport>>,
+    reports: ArcSwap<Reports>,
     /// The sum of all partitions' backlogs.
     pub(super) backlog_bytes: AtomicU64,
     /// How many of them have not moved since a producer waited in vain. While there is one, no producer waits: the
     /// waits of a connection's requests would add up until the follower that hangs has left the ISR.
     pub(super) stalled_backlogs: AtomicUsize,
+}
+
+#[derive(Debug, Default)]
+struct Reports {
+    by_follower: BTreeMap<BrokerId, DiskReport>,
+    /// The worst of them, which each append asks for.
+    worst: DiskState,
 }
 
 /// What one partition's backlog adds to the broker's sums. It is written only under the partition's role lock.
@@ -56,26 +63,38 @@ impl FollowerDisks {
 
     /// Takes what a fetch of `follower` says about its disks. `is_trusted` is asked only if that is news.
     pub fn report(&self, follower: BrokerId, now: DiskReport, is_trusted: impl FnOnce() -> bool) {
-        if self.reports.load().get(&follower) == Some(&now) || !is_trusted() {
+        if self.reports.load().by_follower.get(&follower) == Some(&now) || !is_trusted() {
             return;
         }
         self.reports.rcu(|reports| {
-            let mut reports = BTreeMap::clone(reports);
-            reports.insert(follower, now.clone());
-            reports
+            let mut by_follower = reports.by_follower.clone();
+            by_follower.insert(follower, now.clone());
+            let each = by_follower.values().map(DiskReport::worst);
+            let worst = each.reduce(DiskState::worse).unwrap_or_default();
+            Reports { by_follower, worst }
         });
     }
 
     /// The worst of all disks of all followers, in each respect.
     pub(super) fn worst(&self) -> DiskState {
+        self.reports.load().worst
+    }
+
+    /// Whether a follower that `counts` has reported a slow disk.
+    pub(super) fn is_any_slow(&self, counts: impl Fn(BrokerId) -> bool) -> bool {
         let reports = self.reports.load();
-        let each = reports.values().map(DiskReport::worst);
-        each.reduce(DiskState::worse).unwrap_or_default()
+        (reports.by_follower.iter()).any(|(id, report)| report.worst().is_slow() && counts(*id))
     }
 
     /// The disk of the replica of `partition` on `follower`, if that has reported.
     pub(super) fn of(&self, partition: &PartitionImage, follower: BrokerId) -> Option<DiskState> {
         let directory = partition.directory_of(follower);
-        Some(self.reports.load().get(&follower)?.of(directory))
+        Some(
+            self.reports
+                .load()
+                .by_follower
+                .get(&follower)?
+                .of(directory),
+        )
     }
 }

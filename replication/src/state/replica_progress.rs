@@ -61,6 +61,8 @@ pub struct ReplicaProgress {
     pub last_caught_up_ms: Option<i64>,
     /// When it last lacked records and could not append them.
     pub last_blocked_ms: Option<i64>,
+    /// Whether its last fetch came from a disk that is slow, or would soon be full again.
+    pub is_ailing: bool,
     /// The broker epoch in its last fetch.
     pub broker_epoch: Option<BrokerEpoch>,
 }
@@ -75,6 +77,7 @@ impl ReplicaProgress {
         last_fetch_leader_log_end_offset: -1,
         last_caught_up_ms: None,
         last_blocked_ms: None,
+        is_ailing: false,
         broker_epoch: None,
     };
 
@@ -153,8 +156,8 @@ impl ReplicaProgress {
     }
 
     /// Whether the follower has all of the leader's records, or had them at most
-    /// `replica.lag.time.max.ms` ago. How many records it lacks does not matter. One that fetches
-    /// counts however slow its syncs are: it stops fetching if they fail, and is fenced if they hang.
+    /// `replica.lag.time.max.ms` ago. How many records it lacks does not matter. Nor do its syncs:
+    /// [slow ones](crate::cluster::slow_disks) are judged against those of the other replicas.
     #[must_use]
     pub fn is_caught_up(&self, leader_log_end_offset: i64, moment: &Moment<'_>) -> bool {
         let is_recent =
@@ -334,6 +337,7 @@ mod tests {
                 last_fetch_leader_log_end_offset: 7,
                 last_caught_up_ms: Some(200),
                 last_blocked_ms: None,
+                is_ailing: false,
                 broker_epoch: Some(RUN),
             }
         );

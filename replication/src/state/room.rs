@@ -38,12 +38,6 @@ pub(crate) fn is_backlog_too_large(backlog_bytes: u64, space: u64) -> bool {
     backlog_bytes > space / BACKLOG_DIVISOR
 }
 
-/// Whether an ISR of `size` can do without a follower that would soon leave it again. It must keep its minimum, and a
-/// successor for the leader.
-pub(crate) fn can_do_without_follower(size: usize, min_isr: usize) -> bool {
-    size >= min_isr.max(2)
-}
-
 /// An estimate of the bytes that the in-sync followers of one partition have yet to copy.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Backlog {
@@ -168,14 +162,5 @@ mod tests {
         assert!(!is_backlog_too_large(2 << 30, 8 << 30));
         assert!(!is_backlog_too_large(2 << 30, u64::MAX));
         assert!(is_backlog_too_large(9, 32));
-    }
-
-    #[test]
-    fn a_full_follower_joins_an_isr_that_lacks_its_minimum_or_a_successor() {
-        let without = |(size, min_isr)| can_do_without_follower(size, min_isr);
-        assert_eq!(
-            [(1, 1), (2, 1), (2, 2), (2, 3)].map(without),
-            [false, true, true, false]
-        );
     }
 }

@@ -249,6 +249,7 @@ impl Broker {
                 is_diverging: diverging.is_some(),
                 is_first_look: true,
                 is_short_of_room,
+                is_slow: false,
             };
             state.on_fetch(&fetch, read, log, moment)
         });

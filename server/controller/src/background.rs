@@ -50,8 +50,11 @@ use crate::scram_notes::provide_salt_secret;
 /// The most elections in one pass, as in Kafka. If there may be more, the next pass follows at once.
 const MAX_ELECTIONS: usize = 1000;
 
-/// How often leaders on full disks are looked for, while there is such a disk.
-const FULL_DISK_INTERVAL: Duration = Duration::from_millis(500);
+/// How often replicas on full and slow disks are looked for, while there is such a disk.
+const AILING_DISK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// So long after a disk is fast again, its replicas have rejoined the ISRs and can lead.
+const REJOIN_MS: i64 = 5000;
 
 /// Expired tokens that one pass removes, as in Kafka.
 const MAX_SWEPT_TOKENS: usize = 1000;
@@ -86,7 +89,7 @@ impl ControllerBackground {
         let current = config.current();
         let mut tasks = JoinSet::new();
         tasks.spawn(task::boxed(work.clone().check_sessions()));
-        tasks.spawn(task::boxed(work.clone().watch_full_disks()));
+        tasks.spawn(task::boxed(work.clone().watch_disks()));
         tasks.spawn(task::boxed(work.clone().recover_partitions()));
         tasks.spawn(task::boxed(work.clone().finalize_features()));
         tasks.spawn(task::boxed(provide_salt_secret(controller.clone())));
@@ -270,24 +273,37 @@ impl Work {
         }
     }
 
-    /// Moves leaderships away from full disks, forever. Costs nothing while there is none.
-    async fn watch_full_disks(self) {
-        let is_any_full = || {
-            let image = self.controller.committed().image();
-            self.controller.active_epoch().is_some_and(|epoch| {
-                (self.sessions).with(epoch, &image, |liveness, now_ms| {
-                    liveness.is_any_disk_full(now_ms)
-                })
-            })
+    /// Moves leaderships away from full and slow disks, takes slow ones out of the ISRs, and gives the leaderships back
+    /// once no disk is slow, forever. Costs nothing while all disks are sound.
+    async fn watch_disks(self) {
+        let worst_disk = || {
+            let (epoch, image) = (
+                self.controller.active_epoch()?,
+                self.controller.committed().image(),
+            );
+            Some((self.sessions).with(epoch, &image, |liveness, now_ms| {
+                liveness.worst_disk(now_ms)
+            }))
         };
         loop {
-            self.sessions.until_disk_is_full().await;
-            while is_any_full() {
+            self.sessions.until_disk_ails().await;
+            let mut return_ms = None;
+            while let Some(worst) = worst_disk()
+                && (worst.is_full() || worst.is_slow() || return_ms.is_some())
+            {
                 let now_ms = self.sessions.now_ms();
-                self.clone()
-                    .run_elections("away from full disks", Pass::FullLeaders { now_ms })
+                let pass = Pass::AilingDisks { now_ms };
+                let has_changed = (self.clone())
+                    .run_elections("away from full and slow disks", pass)
                     .await;
-                tokio::time::sleep(FULL_DISK_INTERVAL).await;
+                if worst.is_slow() && (has_changed || return_ms.is_some()) {
+                    return_ms = Some(now_ms + REJOIN_MS);
+                } else if return_ms.take_if(|ms| *ms <= now_ms).is_some()
+                    && self.config.current().auto_leader_rebalance_enable
+                {
+                    (self.clone().run_elections("preferred", Pass::Preferred)).await;
+                }
+                tokio::time::sleep(AILING_DISK_INTERVAL).await;
             }
         }
     }
@@ -422,8 +438,10 @@ impl Work {
     }
 
     /// Elects partition leaders by `pass`, at most `MAX_ELECTIONS` in each commit, until none are left, a commit
-    /// fails, or this node is no longer the active controller. `kind` names the elections in the log.
-    async fn run_elections(self, kind: &'static str, pass: Pass) {
+    /// fails, or this node is no longer the active controller. `kind` names the elections in the log. Returns whether
+    /// any partition has changed.
+    async fn run_elections(self, kind: &'static str, pass: Pass) -> bool {
+        let mut has_changed = false;
         while self.controller.is_active() {
             let inputs = self.election_inputs();
             let elected = self.controller.commit(move |image, _| {
@@ -435,16 +453,21 @@ impl Work {
                 }
             });
             match elected.await {
-                Ok((0, _)) => return,
+                Ok((0, _)) => break,
                 Ok((elected, may_be_more)) => {
                     tracing::info!(kind, elected, "elected partition leaders");
+                    has_changed = true;
                     if !may_be_more {
-                        return;
+                        break;
                     }
                 }
-                Err(error) => return log_failure(kind, &error),
+                Err(error) => {
+                    log_failure(kind, &error);
+                    break;
+                }
             }
         }
+        has_changed
     }
 
     /// Removes expired delegation tokens, in passes, until none are left.
@@ -477,7 +500,7 @@ impl Work {
 }
 
 /// Runs `work` every `interval`; a run that takes longer delays the next.
-async fn every<W: Future<Output = ()>>(interval: Duration, work: impl Fn() -> W) {
+async fn every<W: Future>(interval: Duration, work: impl Fn() -> W) {
     let mut ticks = interval_at(clock::now() + interval, interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

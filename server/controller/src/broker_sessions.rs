@@ -23,8 +23,8 @@ pub struct BrokerSessions {
     connections: Mutex<BTreeMap<BrokerId, (u64, BrokerEpoch)>>,
     /// Notified when one of those connections ends.
     disconnected: Notify,
-    /// Notified when a heartbeat reports a full disk.
-    full_disk: Notify,
+    /// Notified when a heartbeat reports a full or slow disk.
+    ailing_disk: Notify,
     log_ends: LogEndReports,
 }
 
@@ -36,7 +36,7 @@ impl BrokerSessions {
             sessions: Mutex::new(None),
             connections: Mutex::default(),
             disconnected: Notify::new(),
-            full_disk: Notify::new(),
+            ailing_disk: Notify::new(),
             log_ends: LogEndReports::default(),
         }
     }
@@ -109,14 +109,14 @@ impl BrokerSessions {
         }
     }
 
-    /// Has the controller look for better leaders, since a heartbeat has reported a full disk.
-    pub fn on_full_disk(&self) {
-        self.full_disk.notify_one();
+    /// Has the controller look for better leaders, since a heartbeat has reported a full or slow disk.
+    pub fn on_ailing_disk(&self) {
+        self.ailing_disk.notify_one();
     }
 
-    /// Waits until a heartbeat reports a full disk. Only one task may wait.
-    pub(crate) async fn until_disk_is_full(&self) {
-        self.full_disk.notified().await;
+    /// Waits until a heartbeat reports a full or slow disk. Only one task may wait.
+    pub(crate) async fn until_disk_ails(&self) {
+        self.ailing_disk.notified().await;
     }
 
     /// Waits until the heartbeat connection of some broker ends. Only one task may wait.

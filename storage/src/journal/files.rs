@@ -279,7 +279,7 @@ impl OpenFile {
             .step_by(piece_bytes)
             .zip(round.chunks(piece_bytes));
         (pieces.try_for_each(|(at, piece)| fs::write_all_at(&self.file, piece, at)))
-            .and_then(|()| log_dir.disk().sync_journal(&self.file))
+            .and_then(|()| log_dir.time_sync(|| log_dir.disk().sync_journal(&self.file)))
             .map_err(|error| StorageError::io("write", path_of(log_dir.path(), self.id), error))
     }
 }

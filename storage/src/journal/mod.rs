@@ -20,20 +20,16 @@
 
 mod files;
 mod format;
-mod slowness;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use files::Files;
 use format::{Contents, Entry};
 pub(crate) use format::{Place, Tail};
-use highwater_host::clock;
 use parking_lot::Mutex;
-use slowness::Slowness;
 
 use crate::errors::StorageError;
 use crate::log_dir::LogDir;
@@ -92,7 +88,6 @@ pub(crate) struct Journal {
     /// Whether the last release has failed.
     is_stuck: AtomicBool,
     was_damaged: bool,
-    slowness: Mutex<Slowness>,
 }
 
 impl Journal {
@@ -124,7 +119,6 @@ impl Journal {
             releasing: Mutex::default(),
             is_stuck: AtomicBool::new(false),
             was_damaged: contents.is_damaged,
-            slowness: Mutex::default(),
         })
     }
 
@@ -190,13 +184,10 @@ impl Journal {
             return Ok(true);
         }
         let entries = waiting.iter().map(|it| (it.name(), Entry::Tail(it.tail())));
-        let began = clock::now();
         match self.write(&mut files, log_dir, number, entries) {
-            Ok(()) => self.note_sync_time(log_dir, began.elapsed()),
-            Err(error) if error.is_shortage() => return Ok(false),
-            Err(error) => return Err(error),
+            Err(error) if error.is_shortage() => Ok(false),
+            written => written.map(|()| true),
         }
-        Ok(true)
     }
 
     fn write<'a>(
@@ -212,22 +203,6 @@ impl Journal {
             self.is_release_due.store(true, Ordering::Release);
         }
         written.inspect_err(|error| log_dir.note_error(error))
-    }
-
-    /// Notes how long a sync took for which a log has waited.
-    pub(crate) fn note_sync_time(&self, log_dir: &LogDir, time: Duration) {
-        if let Some(time) = self.slowness.lock().on_sync(time) {
-            tracing::warn!(
-                log_dir = %log_dir.path().display(), sync_ms = time.as_millis(),
-                "this disk syncs slowly, and each write with acks=all waits for it; log.flush.acks.all=false ends the \
-                 wait, but a power cut can then lose acknowledged records"
-            );
-        }
-    }
-
-    /// How long a sync of this disk takes at least, if that is slow.
-    pub(crate) fn slow_sync_time(&self) -> Option<Duration> {
-        self.slowness.lock().sync_time()
     }
 
     /// Makes sure that no replay brings back batches of the logs `names` that reach `offset`. It writes only if the

@@ -10,7 +10,7 @@
 
 use std::sync::atomic::Ordering::SeqCst;
 
-use highwater_host::clock;
+use highwater_types::DiskState;
 
 use super::Log;
 use crate::errors::StorageError;
@@ -55,6 +55,16 @@ impl Log {
         self.flush_owed_offset.fetch_max(offset, SeqCst);
     }
 
+    /// Notes that this replica has appended `bytes` of a backlog, which explain slow syncs of its disk for a while.
+    pub fn note_backlog(&self, bytes: usize) {
+        self.location().log_dir.note_backlog(bytes as u64);
+    }
+
+    /// The state of this log's disk. Does not touch the disk.
+    pub fn disk_state(&self) -> DiskState {
+        self.location().log_dir.state()
+    }
+
     /// Forces all batches to disk in their own segments, if [a flush is owed](Self::is_flush_owed). Appends go on
     /// meanwhile.
     ///
@@ -93,12 +103,14 @@ impl Log {
         for segment in &segments.as_slice()[segments.index_for(from)..] {
             // The watchdog sees each sync by itself, since a slow disk is no hung one.
             let _call = self.begin_call();
-            let (log_dir, began) = (&self.location().log_dir, clock::now());
-            self.on_synced(&segment.path(), log_dir.disk().sync_batches(segment))?;
+            let log_dir = &self.location().log_dir;
+            let sync = || log_dir.disk().sync_batches(segment);
             // Nobody waits for the sync of an empty log.
-            if end_offset > 0 {
-                log_dir.journal.note_sync_time(log_dir, began.elapsed());
-            }
+            let synced = match end_offset {
+                0 => sync(),
+                _ => log_dir.time_sync(sync),
+            };
+            self.on_synced(&segment.path(), synced)?;
         }
         if !self.is_name_synced(&active) {
             let _call = self.begin_call();

@@ -148,6 +148,7 @@ impl LogDir {
         DiskState {
             room: self.room(),
             headroom: self.left_for_followers(),
+            syncs: self.sync_time(),
         }
     }
 
@@ -188,7 +189,7 @@ impl LogDir {
         let Some(bytes) = self.space.state.lock().on_look() else {
             return;
         };
-        match self.write_trial(bytes) {
+        match self.write_trial(TRIAL_FILE, bytes) {
             Ok(()) => self.update_space(FreeSpace::on_trial_written),
             Err(error) if error.is_storage_full() => {}
             Err(error) => tracing::warn!(%error, "cannot try whether the disk has space again"),
@@ -242,9 +243,9 @@ impl LogDir {
         }
     }
 
-    /// Writes `bytes` to the disk, and frees them again.
-    fn write_trial(&self, bytes: u64) -> Result<(), StorageError> {
-        let path = self.path.join(TRIAL_FILE);
+    /// Writes `bytes` to the disk, in a file of that `name`, and frees them again.
+    pub(super) fn write_trial(&self, name: &str, bytes: u64) -> Result<(), StorageError> {
+        let path = self.path.join(name);
         let written = fs::create(&path).and_then(|file| {
             // Without a name, the file outlasts no crash.
             fs::remove_file(&path)?;

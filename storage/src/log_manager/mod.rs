@@ -29,6 +29,7 @@ mod cleaner;
 mod contents;
 mod cordon;
 mod deletion;
+mod disks;
 mod duplicates;
 mod folders;
 mod letter_case;
@@ -37,7 +38,6 @@ mod move_folders;
 mod moves;
 pub(crate) mod names;
 mod presence;
-mod space;
 mod sweeps;
 mod types;
 mod unloaded;
@@ -48,7 +48,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use cleaner::Passes;
@@ -254,13 +253,6 @@ impl LogManager {
     /// long.
     pub fn hangs(&self) -> bool {
         self.data_dirs().iter().any(|dir| dir.calls.hangs())
-    }
-
-    /// How long a sync takes at least in the log directory `path`, if the latest ones were all slow. Does not touch the
-    /// disk.
-    pub fn slow_sync_time(&self, path: &Path) -> Option<Duration> {
-        let log_dir = self.dirs.iter().find(|dir| dir.path() == path)?;
-        log_dir.journal.slow_sync_time()
     }
 
     /// Restores the clean-shutdown markers that the start found, for a start that ends after logs were opened but

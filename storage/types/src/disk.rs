@@ -1,5 +1,9 @@
 //! The state of a log directory's disk, which its broker measures, and by which leaders and the controller decide.
 
+mod sync_time;
+
+pub use sync_time::{Pace, SyncTime, SyncWatch};
+
 /// The setting that chooses the floor of free space.
 const FLOOR_KEY: &str = "log.dir.min.free.bytes";
 
@@ -9,6 +13,7 @@ pub struct DiskState {
     pub room: Room,
     /// How many more bytes of producers' records a follower may copy to it; `u64::MAX` if there is no floor.
     pub headroom: u64,
+    pub syncs: SyncTime,
 }
 
 /// A disk of which nothing is known counts as sound.
@@ -17,6 +22,7 @@ impl Default for DiskState {
         Self {
             room: Room::Ample,
             headroom: u64::MAX,
+            syncs: SyncTime::default(),
         }
     }
 }
@@ -26,12 +32,17 @@ impl DiskState {
         self.room == Room::Full
     }
 
+    pub fn is_slow(self) -> bool {
+        self.syncs.is_slow()
+    }
+
     /// The state to assume for a replica that may be on either disk.
     #[must_use]
     pub fn worse(self, other: Self) -> Self {
         Self {
             room: self.room.min(other.room),
             headroom: self.headroom.min(other.headroom),
+            syncs: self.syncs.worse(other.syncs),
         }
     }
 }

@@ -22,6 +22,8 @@ tags! {
     ROOM_TAG = 0x4857 in ["FetchRequest"];
     /// How many more bytes of producers' records each of a follower's log directories takes.
     HEADROOM_TAG = 0x4858 in ["FetchRequest"];
+    /// How long the syncs of each of a broker's log directories take. A fetch has it only if that is not negligible.
+    SYNC_TIMES_TAG = 0x4860 in ["FetchRequest", "BrokerHeartbeatRequest"];
     /// What the leader's cleaner has removed from a compacted partition.
     REMOVALS_TAG = 0x4859 in ["FetchResponse.PartitionData"];
     /// The offset below which a follower has to sync its log, if the response has records below it.
@@ -44,6 +46,8 @@ tags! {
     HANDOVERS_TAG = 0x485B in ["BrokerHeartbeatRequest"];
     /// The offset of the metadata from which on the broker has lost no leadership.
     DEPOSED_TAG = 0x4857 in ["BrokerHeartbeatResponse"];
+    /// Asks a broker to probe its disks, since one of the cluster's is slow and has to be compared. It is empty.
+    PROBE_TAG = 0x4858 in ["BrokerHeartbeatResponse"];
     /// What the settings want for a topic that is created with fewer replicas, as text.
     WANTED_TAG = 0x4857 in ["CreatableTopic"];
     /// The history of the metadata log. It is empty in the request that asks for it.

@@ -5,7 +5,7 @@
 //! 1. One that the kind of [`Election`] wants in place of the leader.
 //! 2. The current leader.
 //! 3. The fittest: one whose broker is heard before one that is silent, then one that applies the metadata before one that
-//!    is stalled, and then the one with more room.
+//!    is stalled, then the one with more room, and then one whose disk is not slow.
 //! 4. The first in the list of replicas.
 //!
 //! Only without a candidate does the [`LastResort`] count. Fitness has no say in that: a full disk loses no record, and a
@@ -83,9 +83,12 @@ pub(crate) fn is_less_fit_than_leader(
     id: BrokerId,
 ) -> bool {
     partition.leader.is_some_and(|leader| {
+        let syncs = |id| context.disk(id, partition.directory_of(id)).syncs;
+        let is_slower = syncs(id).is_slower_than(syncs(leader));
         let [other, leader] =
             [id, leader].map(|id| context.fitness(id, partition.directory_of(id)));
         other.room < leader.room
+            || (is_slower && leader.room != Room::Full)
             || (leader.is_heard && !other.is_heard)
             || (leader.applies_metadata && !other.applies_metadata)
     })

@@ -18,7 +18,7 @@ pub(super) fn reported(image: &ClusterImage, rooms: &[Room]) -> BrokerLiveness {
             ..DiskState::default()
         };
         let sent = DiskReport::from_iter([(directory(id), state)]).encode_shortages();
-        let disks = DiskReport::decode(&sent, &[]).expect("as encoded");
+        let disks = DiskReport::decode(&sent, &[], &[]).expect("as encoded");
         let broker = image.broker(BrokerId(id)).expect("registered");
         liveness.on_disks(broker.id, broker.epoch, disks, 0);
     }
@@ -32,7 +32,7 @@ pub(super) fn three_replicas() -> ClusterImage {
 fn after_pass(image: &ClusterImage, rooms: &[Room], now_ms: i64) -> ClusterImage {
     let liveness = reported(image, rooms);
     let context = ElectionContext::new(image, &RULES, &liveness);
-    let (records, _) = Pass::FullLeaders { now_ms }.run(context, 10);
+    let (records, _) = Pass::AilingDisks { now_ms }.run(context, 10);
     if records.is_empty() {
         image.clone()
     } else {
@@ -68,7 +68,7 @@ fn a_full_leader_gets_time_to_report_that_it_has_room_again_too() {
     let broker = image.broker(BrokerId(2)).expect("registered");
     liveness.on_disks(broker.id, broker.epoch, DiskReport::default(), LATER_MS);
     let context = ElectionContext::new(&image, &RULES, &liveness);
-    let moved = |now_ms| Pass::FullLeaders { now_ms }.run(context, 10).0.len();
+    let moved = |now_ms| Pass::AilingDisks { now_ms }.run(context, 10).0.len();
     assert_eq!([moved(LATER_MS + 1000), moved(2 * LATER_MS)], [0, 1]);
 }
 

@@ -29,6 +29,7 @@ mod reassign;
 mod registration;
 mod security_changes;
 mod security_records;
+mod slow_disks;
 mod unclean_recovery;
 
 use highwater_types::{BrokerId, TopicId};

@@ -119,7 +119,7 @@ fn a_stalled_leader_is_followed_by_the_replica_with_the_most_room() {
 fn a_full_leader_hands_over_to_no_stalled_broker() {
     let (image, rooms) = (three_replicas(), [Full, Ample, Ample]);
     let pass =
-        |context: ElectionContext<'_>| Pass::FullLeaders { now_ms: LATER_MS }.run(context, 10).0;
+        |context: ElectionContext<'_>| Pass::AilingDisks { now_ms: LATER_MS }.run(context, 10).0;
     assert_eq!(leader_after(&image, &rooms, &[2], pass), 3);
     assert_eq!(leader_after(&image, &rooms, &[2, 3], pass), 1);
 }

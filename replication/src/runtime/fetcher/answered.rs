@@ -67,6 +67,11 @@ pub(super) fn append(
         fetched.log_start_offset,
         clock::now_ms(),
     );
+    if let Ok(appended) = &appended
+        && appended.log_end_offset < fetched.high_watermark
+    {
+        partition.on_backlog_copied(appended.size_bytes);
+    }
     // An append that fails may have written some of the records.
     if let Some(offset) = fetched.flush_offset {
         partition.log().owe_flush_for_acks_all(offset);

@@ -58,7 +58,10 @@ impl Partition {
         let view = self.view.load();
         fetch_offset >= self.upper_bound(isolation)
             && match follower {
-                Some(replica) => read.high_watermark >= fetch_offset && view.isr.contains(&replica),
+                Some(replica) => {
+                    read.high_watermark >= fetch_offset
+                        && (view.isr.contains(&replica) || self.is_too_slow(replica))
+                }
                 None => !self.context.is_session_expired(),
             }
     }

@@ -87,6 +87,7 @@ impl Partition {
             is_diverging: read.diverging_epoch.is_some(),
             is_first_look: follower.is_first_look,
             is_short_of_room: !view.isr.contains(&replica) && self.is_short_of_room(replica),
+            is_slow: self.is_too_slow(replica),
         };
         if found.acknowledges() || found.is_blocked(fetch) {
             self.on_fetch(fetch, found, request)?;

@@ -24,6 +24,7 @@ mod at_end;
 mod checks;
 mod condition;
 mod damage;
+mod disks;
 mod flush;
 mod follow;
 mod follower_reads;
@@ -34,7 +35,6 @@ mod log_start;
 mod preferred_replica;
 pub(super) mod removals;
 pub(super) mod role;
-mod room;
 mod standing;
 pub(super) mod view;
 

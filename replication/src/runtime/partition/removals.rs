@@ -10,6 +10,7 @@ use highwater_storage::record_batch::Batches;
 
 use super::follow::FollowError;
 use super::role::{Partition, Role};
+use crate::cluster::slow_disks::can_do_without_replica;
 use crate::runtime::leader_endpoint::FetchedRecords;
 use crate::state::follower::FetchPosition;
 use crate::state::leader::LeaderState;
@@ -17,7 +18,6 @@ use crate::state::removals::{
     LeaderRemovals, NewCopy, OutdatedStep, OwnLog, RemovalStep, WaitInput, outdated_step,
     removal_step,
 };
-use crate::state::room::can_do_without_follower;
 
 /// What a follower has to do to its log before it can use an answer of its leader.
 #[derive(Debug, Clone, Copy)]
@@ -178,7 +178,7 @@ impl Partition {
         let (view, local) = (self.view.load(), self.context.local_broker());
         let others = view.isr.iter().filter(|id| **id != local).count();
         let min_isr = self.log.config().min_insync_replicas.unsigned_abs();
-        can_do_without_follower(others, min_isr as usize)
+        can_do_without_replica(others, min_isr as usize)
     }
 
     /// Whether this replica can be elected cleanly, and has committed records only in its outdated log.

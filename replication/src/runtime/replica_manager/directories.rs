@@ -4,18 +4,13 @@
 //! a replica as lost when it cannot be used, so that the controller elects another leader: its log
 //! has failed or could not be opened. When the replica can be used again, the broker reports its
 //! directory. A replica on a full disk is not lost: the heartbeats report such disks.
-//!
-//! When a log directory hangs, the broker asks to be fenced as a whole. Its network threads, its
-//! fetchers and the thread that applies metadata serve all directories. Each would get stuck in
-//! turn, and the broker would keep leading with stale metadata.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
 use highwater_host::task;
 use highwater_storage::{StorageError, TopicId, TopicPartition};
-use highwater_types::Room;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
@@ -25,7 +20,6 @@ use crate::cluster::assign_dirs::DirectoryAssignment;
 use crate::cluster::directories::{
     LOST_DIRECTORY, ReplicaLocation, is_unassigned, wanted_directory,
 };
-use crate::cluster::disks::DiskReport;
 use crate::cluster::image::PartitionImage;
 use crate::cluster::topic_name::is_internal;
 use crate::runtime::partition::Partition;
@@ -234,72 +228,6 @@ impl ReplicaManager {
             None if electable.iter().any(|ids| ids.contains(&own)) => Role::Electable,
             None => Role::Behind,
         }
-    }
-
-    /// Measures the free space of the log directories, so that appends stop and resume by it, and
-    /// has a change reported to the controller. To be called about once a second. Blocks.
-    pub fn look_for_space(&self) {
-        self.logs.look_at_space();
-        // The controller replaces a full leader. Its successor must first have the records that `acks=1` has acknowledged.
-        let now = self.disk_report_with(|path, _| {
-            let is_ahead = |partition: &Partition| {
-                partition.log().log_dir() == path && partition.has_backlog_of_producers()
-            };
-            self.partitions_where(is_ahead).is_empty()
-        });
-        if !std::mem::replace(&mut *self.last_disks.lock(), now.clone()).has_same_room(&now) {
-            self.leaderless.due.notify_one();
-        }
-    }
-
-    /// The states of the log directories. Does not touch the disk.
-    pub fn disk_report(&self) -> DiskReport {
-        self.disk_report_with(|_, _| true)
-    }
-
-    /// The same for heartbeats, where a full directory counts as low until its followers have caught up.
-    pub fn disk_report_for_controller(&self) -> DiskReport {
-        self.disk_report_with(|_, id| self.last_disks.lock().of(id).is_full())
-    }
-
-    fn disk_report_with(&self, may_be_full: impl Fn(&Path, Uuid) -> bool) -> DiskReport {
-        let ids = self.directory_ids.get();
-        let reported = self.logs.disk_states().filter_map(|(path, mut state)| {
-            let id = *ids?.get(path)?;
-            if state.is_full() && !may_be_full(path, id) {
-                state.room = Room::Low;
-            }
-            Some((id, state))
-        });
-        reported.collect()
-    }
-
-    /// One tick of the disk watchdog, which the caller runs at a fixed interval. A log directory
-    /// counts as hung while a file operation in it has lasted more than `max_looks` ticks.
-    /// `wants_fence` then has the broker ask to be fenced, so that other in-sync replicas take
-    /// over. Logs when a hang begins and ends. Does not touch the disk.
-    pub fn look_at_disks(&self, max_looks: u64) {
-        for (log_dir, hangs) in self.logs.look_at_calls(max_looks) {
-            let log_dir = log_dir.display();
-            if hangs {
-                tracing::error!(
-                    %log_dir,
-                    "a log directory hangs: its disk is not responding, so other in-sync replicas take over as \
-                     leaders, if there are any"
-                );
-            } else {
-                tracing::info!(%log_dir, "a log directory answers again: its disk no longer hangs");
-            }
-        }
-    }
-
-    /// Whether this broker should ask to be fenced: a log directory hangs, and other brokers can
-    /// take over. The whole broker has to step back, because its network threads, its fetchers and
-    /// the thread that applies metadata serve every directory, and get stuck one after another.
-    pub fn wants_fence(&self) -> bool {
-        let own = self.local_broker();
-        let has_other_in_sync = |it: &Arc<Partition>| it.view().isr.iter().any(|id| *id != own);
-        self.logs.hangs() && self.partitions().iter().any(has_other_in_sync)
     }
 
     /// Subscribes to failures of logs, and returns the task that takes each failed replica offline.

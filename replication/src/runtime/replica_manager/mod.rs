@@ -22,6 +22,7 @@
 
 mod backlog;
 mod directories;
+mod disks;
 mod failure_reports;
 mod hosted;
 mod hosting;
@@ -62,7 +63,6 @@ pub use super::topic_settings::LogDefaults;
 use super::topic_settings::{topic_settings, warn_of_unusable};
 use crate::cluster::deletions::newly_recorded;
 use crate::cluster::delta::ClusterDelta;
-use crate::cluster::disks::DiskReport;
 use crate::cluster::image::{ClusterImage, ResourceType};
 use crate::cluster::log_ends::LogEndReport;
 
@@ -99,8 +99,7 @@ pub struct ReplicaManager {
     move_started: Notify,
     failed: FailedLogs,
     leaderless: Leaderless,
-    /// The states of the log directories at the last look, as the controller is told.
-    last_disks: Mutex<DiskReport>,
+    disks: disks::DiskWatch,
 }
 
 impl ReplicaManager {
@@ -127,7 +126,7 @@ impl ReplicaManager {
             move_started: Notify::new(),
             failed: FailedLogs::default(),
             leaderless: Leaderless::default(),
-            last_disks: Mutex::default(),
+            disks: disks::DiskWatch::default(),
         }
     }
 

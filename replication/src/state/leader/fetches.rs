@@ -3,9 +3,9 @@
 use highwater_storage::BrokerId;
 
 use super::{FetchRead, FollowerFetchRefusal, LeaderEffects, LeaderState};
+use crate::cluster::slow_disks::can_do_without_replica;
 use crate::state::leadership::{LogOffsets, Moment};
 use crate::state::replica_progress::{FollowerFetch, ReplicaProgress};
-use crate::state::room::can_do_without_follower;
 
 impl LeaderState {
     /// Records a follower's fetch as an acknowledgement of everything below its fetch offset, unless
@@ -53,6 +53,11 @@ impl LeaderState {
             moved = progress.on_fetch(fetch, read.log_end_offset, moment.now_ms, registration)?;
             forget_if_ineligible(&mut progress);
         }
+        // A full disk that has stopped the follower lately would soon stop it again.
+        let was_blocked =
+            progress.last_blocked_ms > Some(moment.now_ms - moment.replica_lag_time_max_ms);
+        progress.is_ailing = read.is_slow || (read.is_short_of_room && was_blocked);
+        moved |= progress.is_ailing != known.is_ailing;
         *known = progress;
         if is_blocked {
             (known.last_caught_up_ms, known.last_blocked_ms) = (None, Some(moment.now_ms));
@@ -61,15 +66,11 @@ impl LeaderState {
         let isr = self.isr.committed();
         if fetch.fetch_offset < log.high_watermark
             && isr.contains(&replica)
-            && can_do_without_follower(isr.len() - 1, self.effective_min_isr())
+            && can_do_without_replica(isr.len() - 1, self.effective_min_isr())
         {
             return Ok(self.shrink_isr(|_, broker| broker == replica, log, moment));
         }
-        let proposal = if read.is_short_of_room && self.waits_for_room(&progress, moment) {
-            None
-        } else {
-            self.maybe_expand_isr(replica, log, moment)
-        };
+        let proposal = self.maybe_expand_isr(replica, log, moment);
         let isr_changed = proposal.is_some();
         let high_watermark = if moved || isr_changed {
             self.next_high_watermark(log, moment)
@@ -82,13 +83,6 @@ impl LeaderState {
             isr_changed,
             ..LeaderEffects::default()
         })
-    }
-
-    /// Whether a follower that is short of room stays out of the ISR although it has caught up. Its disk has stopped it
-    /// within `replica.lag.time.max.ms`, so it would soon leave again. It joins if the ISR needs it.
-    fn waits_for_room(&self, progress: &ReplicaProgress, moment: &Moment<'_>) -> bool {
-        progress.last_blocked_ms > Some(moment.now_ms - moment.replica_lag_time_max_ms)
-            && can_do_without_follower(self.isr.committed().len(), self.effective_min_isr())
     }
 
     /// Counts an ISR member as caught up at `fetched_ms`, when it sent an incremental fetch that

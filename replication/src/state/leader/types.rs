@@ -36,6 +36,8 @@ pub struct FetchRead {
     pub is_first_look: bool,
     /// The follower's disk is full, and the leader's is not.
     pub is_short_of_room: bool,
+    /// The follower's disk is so slow that it is [kept out](crate::cluster::slow_disks::is_kept_out) of the ISR.
+    pub is_slow: bool,
 }
 
 impl FetchRead {
@@ -50,7 +52,7 @@ impl FetchRead {
         !fetch.can_append && (self.is_diverging || fetch.fetch_offset < self.log_end_offset)
     }
 
-    /// The first read for a follower that neither diverges nor lacks room.
+    /// The first read for a follower that does not diverge, and whose disk is sound.
     #[cfg(test)]
     pub(crate) fn first(checked_in: LeaderEpoch, log_end_offset: i64) -> Self {
         Self {
@@ -59,6 +61,7 @@ impl FetchRead {
             is_diverging: false,
             is_first_look: true,
             is_short_of_room: false,
+            is_slow: false,
         }
     }
 }

@@ -441,3 +441,38 @@ fn a_follower_that_has_yet_to_sync_stays_in_the_isr_as_long_as_it_fetches() {
     let removals = [true, true, true, true, false, false].map(&mut is_removed);
     assert_eq!(removals, [false, false, false, false, false, true]);
 }
+
+#[test]
+fn a_slow_follower_neither_joins_nor_holds_the_high_watermark_back_until_the_isr_needs_it() {
+    let slow_fetch = |leading: &mut Leading, synced_offset| {
+        let fetch = FollowerFetch {
+            replica: B3,
+            broker_epoch: BrokerEpoch(30),
+            fetch_offset: leading.log.log_end_offset,
+            log_start_offset: 0,
+            can_append: true,
+            synced_offset,
+        };
+        let read = FetchRead {
+            is_slow: true,
+            ..FetchRead::first(leading.state.leader_epoch(), leading.log.log_end_offset)
+        };
+        let log = leading.log;
+        let effects = with_moment!(leading, |it| leading.state.on_fetch(&fetch, read, log, &it));
+        effects.expect("noted").proposal
+    };
+    let mut leading = Leading::new(&[B1, B2], 1, offsets(5, 5));
+    assert_eq!(slow_fetch(&mut leading, None), None);
+    leading.append(4);
+    assert_eq!(slow_fetch(&mut leading, Some(5)), None);
+    leading.fetch_as(B2, 9, 20);
+    assert_eq!(leading.log.high_watermark, 9);
+
+    let (epoch, version) = (
+        leading.state.leader_epoch(),
+        leading.state.partition_epoch(),
+    );
+    let _ = leading.told(epoch.0, version.0 + 1, &[B1]);
+    assert_eq!(slow_fetch(&mut leading, Some(5)), None);
+    assert!(slow_fetch(&mut leading, None).is_some());
+}

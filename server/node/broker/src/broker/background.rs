@@ -100,6 +100,7 @@ impl Background {
             while !*stop.borrow() && replicas.work_on_backlog(now_ms()) {}
         });
         background.start_upkeep(config);
+        background.start_watching_syncs();
         let interval = millis(config.log_flush_scheduler_interval_ms).min(HOUSEKEEPING_INTERVAL);
         for dir in 0..replicas.logs().dir_count() {
             background.every("flush", interval, interval, move |replicas| {
@@ -173,6 +174,32 @@ impl Background {
         self.every_and_on("cleaner", YEAR, YEAR, rested, move |replicas| {
             replicas.logs().run_cleaners(cleaner_backoff(&config))
         });
+    }
+
+    /// Looks at the disks' syncs without waiting for any, and probes each disk in a task of its own.
+    fn start_watching_syncs(&mut self) {
+        let dirs = 0..self.replicas.logs().dir_count();
+        let probes = Vec::from_iter(dirs.map(|_| Arc::new(Notify::new())));
+        for (dir, due) in probes.iter().cloned().enumerate() {
+            let due = move |_| Arc::clone(&due).notified_owned();
+            self.every_and_on("probe", YEAR, YEAR, due, move |replicas| {
+                replicas.logs().probe(dir)
+            });
+        }
+        let (mut stop, replicas) = (self.stop.subscribe(), Arc::clone(&self.replicas));
+        self.tasks.spawn(task::boxed(async move {
+            let mut ticks = interval_at(clock::now(), millis(MEASURE_INTERVAL_MS));
+            ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+            loop {
+                tokio::select! {
+                    _ = ticks.tick() => {}
+                    _ = stop.wait_for(|stop| *stop) => return,
+                }
+                for dir in replicas.look_at_syncs() {
+                    probes[dir].notify_one();
+                }
+            }
+        }));
     }
 
     /// Does what appends ask for. Each queue has its own task, so that a slow disk holds up no other.

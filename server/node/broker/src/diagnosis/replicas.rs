@@ -119,7 +119,9 @@ pub(super) fn report(broker: &Broker, selection: Option<&Selection>) -> Replicas
         directory: path.display().to_string(),
         total_bytes,
         usable_bytes,
-        slow_sync_ms: (logs.slow_sync_time(path)).map(|time| time.as_millis() as u64),
+        slow_sync_ms: (logs.disk_states().find(|(other, _)| *other == path))
+            .map(|(_, state)| state.syncs.typical.as_millis() as u64)
+            .filter(|ms| *ms > 5),
     });
     Replicas {
         metadata_offset: image.offset(),

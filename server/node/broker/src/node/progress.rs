@@ -84,8 +84,20 @@ impl Broker {
         }
         if roles.broker {
             let mut replicas = self.progress.replicas.lock();
-            replicas.look(&self.image(), self.controller.broker_id())?;
+            let in_sync = replicas.look(&self.image(), self.controller.broker_id());
+            in_sync.map_err(|behind| behind + &self.slow_disk_remark().unwrap_or_default())?;
         }
         Ok(())
+    }
+
+    /// Why replicas stay out of sync however much they copy, if a disk is slow.
+    fn slow_disk_remark(&self) -> Option<String> {
+        let mut disks = self.replicas.logs().disk_states();
+        let (path, disk) = disks.find(|(_, disk)| disk.is_slow())?;
+        Some(format!(
+            "; a sync in {} takes {} ms, so the leaders keep its replicas out until it is fast again or they are needed",
+            path.display(),
+            disk.syncs.typical.as_millis()
+        ))
     }
 }

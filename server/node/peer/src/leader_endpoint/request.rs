@@ -7,7 +7,7 @@ use highwater_replication::cluster::disks::DiskReport;
 use highwater_replication::runtime::leader_endpoint::{
     FetchPartition, FetchRequest, ReplicaOffset,
 };
-use highwater_storage::tags::{HEADROOM_TAG, ROOM_TAG, SYNCED_TAG, encode_offset};
+use highwater_storage::tags::{HEADROOM_TAG, ROOM_TAG, SYNC_TIMES_TAG, SYNCED_TAG, encode_offset};
 use highwater_storage::{BrokerId, LeaderEpoch};
 use kafka_protocol::messages::fetch_request::{self, FetchTopic, ForgottenTopic, ReplicaState};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -47,7 +47,10 @@ pub(super) fn fetch(request: FetchRequest, disks: &DiskReport) -> messages::Fetc
             .with_topic_id(partitions[0].topic_id.0)
             .with_partitions(indexes.collect())
     });
+    let sync_times = (!disks.worst().syncs.is_negligible())
+        .then(|| (SYNC_TIMES_TAG, disks.encode_sync_times().into()));
     messages::FetchRequest::default()
+        .with_unknown_tagged_fields(sync_times.into_iter().collect())
         .with_replica_state(state)
         .with_max_wait_ms(request.max_wait_ms)
         .with_min_bytes(request.min_bytes)

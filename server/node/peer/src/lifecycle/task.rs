@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use highwater_controller::ControllerHandle;
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock;
+use highwater_replication::cluster::disks::DiskReport;
 use highwater_replication::cluster::log_ends::encode_reports;
 use highwater_replication::cluster::registration::BrokerRegistrationRequest as Registration;
 use highwater_replication::log_at;
@@ -278,9 +279,11 @@ impl BrokerLifecycle {
                         gives_way = (gives_way && is_behind())
                             || self.replicas.get().is_some_and(|it| it.wants_fence());
                         let (log_ends, intact) = self.log_ends().unzip();
-                        let shortages = (self.replicas.get()).map(|replicas| {
-                            replicas.disk_report_for_controller().encode_shortages()
-                        });
+                        let replicas = self.replicas.get().cloned();
+                        let disks = replicas.as_ref().map(|it| it.disk_report_for_controller());
+                        let field = |encode: fn(&DiskReport) -> Vec<u8>| {
+                            disks.as_ref().map(|disks| Opaque(encode(disks).into()))
+                        };
                         let handovers = (self.replicas.get())
                             .map(|replicas| replicas.handovers().encode())
                             .filter(|field| !field.is_empty());
@@ -295,10 +298,17 @@ impl BrokerLifecycle {
                             cordoned_log_dirs: cordoned.clone(),
                             log_ends,
                             intact,
-                            shortages: shortages.map(|field| Opaque(field.into())),
+                            shortages: field(DiskReport::encode_shortages),
+                            sync_times: field(DiskReport::encode_sync_times),
                             handovers: handovers.map(|field| Opaque(field.into())),
                         };
-                        Box::pin(async move { answered(channel.call(&request).await) })
+                        Box::pin(async move {
+                            let response = channel.call(&request).await;
+                            if let (Some(replicas), Ok(response)) = (replicas, &response) {
+                                replicas.set_asked_to_probe(response.probe.is_some());
+                            }
+                            answered(response)
+                        })
                     }
                 });
             }

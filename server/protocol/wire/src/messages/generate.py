@@ -40,8 +40,8 @@ OWN_FIELDS = {
     "ListOffsetsPartitionResponse": ["Waiting"],
     "WritableTxnMarkerTopic": ["Stamp", "Outcomes"],
     "WritableTxnMarkerPartitionResult": ["Ended"],
-    "BrokerHeartbeatRequest": ["LogEnds", "Intact", "Shortages", "Handovers"],
-    "BrokerHeartbeatResponse": ["Deposed"],
+    "BrokerHeartbeatRequest": ["LogEnds", "Intact", "Shortages", "Handovers", "SyncTimes"],
+    "BrokerHeartbeatResponse": ["Deposed", "Probe"],
     "ReadStateSummaryData.PartitionData": ["LogEpochs"],
 }
 # The table of Highwater's tags, in which `LogEnds` is `LOG_ENDS_TAG`.

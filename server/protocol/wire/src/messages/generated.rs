@@ -347,6 +347,7 @@ pub mod broker_heartbeat_request {
             18521 => intact: Option<Opaque>;
             18522 => shortages: Option<Opaque>;
             18523 => handovers: Option<Opaque>;
+            18528 => sync_times: Option<Opaque>;
         ]
     }
 }
@@ -364,6 +365,7 @@ pub mod broker_heartbeat_response {
             should_shut_down: bool;
         } [
             18519 => deposed: Option<Opaque>;
+            18520 => probe: Option<Opaque>;
         ]
     }
 }

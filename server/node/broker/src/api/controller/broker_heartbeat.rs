@@ -41,7 +41,11 @@ pub(super) async fn handle(
     let log_ends = request.log_ends.as_ref().map_or(&[][..], |field| &field.0);
     let intact = request.intact.as_ref().map_or(&[][..], |field| &field.0);
     let handovers = request.handovers.as_ref().map_or(&[][..], |field| &field.0);
-    let disks = (request.shortages.as_ref()).map(|field| DiskReport::decode(&field.0, &[]));
+    let sync_times = request
+        .sync_times
+        .as_ref()
+        .map_or(&[][..], |field| &field.0);
+    let disks = (request.shortages.as_ref()).map(|it| DiskReport::decode(&it.0, &[], sync_times));
     let cordoned = if ctx.api_version >= CORDONS {
         request.cordoned_log_dirs.clone()
     } else {
@@ -54,18 +58,18 @@ pub(super) async fn handle(
     let disks = disks
         .transpose()
         .map_err(|_| ResponseError::InvalidRequest)?;
-    let is_full = disks.as_ref().is_some_and(|it| it.worst().is_full());
     let (id, epoch) = (heartbeat.id, heartbeat.epoch);
     // Renews the session before the heartbeat is queued, so that a busy controller does not take its brokers for dead.
-    with_sessions(part, |liveness, image, now_ms| {
+    let worst_disk = with_sessions(part, |liveness, image, now_ms| {
         let offset = heartbeat.current_metadata_offset;
         liveness.on_heartbeat(image, id, epoch, offset, now_ms);
         if let Some(disks) = disks {
             liveness.on_disks(id, epoch, disks, now_ms);
         }
+        liveness.worst_disk(now_ms)
     })?;
-    if is_full {
-        part.broker_sessions.on_full_disk();
+    if worst_disk.is_full() || worst_disk.is_slow() {
+        part.broker_sessions.on_ailing_disk();
     }
     let defaults = replication_defaults(&part.config.current());
     let sessions = Arc::clone(&part.broker_sessions);
@@ -104,6 +108,7 @@ pub(super) async fn handle(
         is_fenced: reply.is_fenced(),
         should_shut_down: reply.should_shut_down(),
         deposed: Some(Opaque(encode_offset(reply.deposed_offset))),
+        probe: worst_disk.is_slow().then(Opaque::default),
         ..BrokerHeartbeatResponse::default()
     })
 }

@@ -41,7 +41,7 @@ use highwater_replication::cluster::disks::DiskReport;
 use highwater_replication::runtime::read::ReadIsolation;
 use highwater_replication::state::replica_progress::UNSPECIFIED_BROKER_EPOCH;
 use highwater_security::quotas::QuotaKind;
-use highwater_storage::tags::{HEADROOM_TAG, ROOM_TAG, SYNCED_TAG, decode_offset};
+use highwater_storage::tags::{HEADROOM_TAG, ROOM_TAG, SYNC_TIMES_TAG, SYNCED_TAG, decode_offset};
 use highwater_storage::{BrokerEpoch, BrokerId, TopicId};
 use highwater_wire::{DecodeError, Dispatched, Reply, ResponseBody, decode};
 use kafka_protocol::ResponseError;
@@ -177,7 +177,8 @@ fn note_disks(
             .get(&tag)
             .map_or(&[][..], |it| it)
     };
-    let Ok(disks) = DiskReport::decode(field(ROOM_TAG), field(HEADROOM_TAG)) else {
+    let Ok(disks) = DiskReport::decode(field(ROOM_TAG), field(HEADROOM_TAG), field(SYNC_TIMES_TAG))
+    else {
         return tracing::debug!(%follower, "cannot read what a fetch says about the follower's disks");
     };
     let context = part.replicas.context();

@@ -1,4 +1,4 @@
-//! Applies [the rules for followers' disks](crate::state::room) to a leader.
+//! Applies the rules for followers' [full](crate::state::room) and [slow](crate::cluster::slow_disks) disks.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,6 +10,7 @@ use tokio::time::timeout;
 
 use super::role::Partition;
 use crate::cluster::image::PartitionImage;
+use crate::cluster::slow_disks::is_kept_out;
 use crate::cluster::topic_name::is_internal;
 use crate::state::leader::{LeaderEffects, LeaderState};
 use crate::state::room::{Backlog, check_followers, is_backlog_too_large, needed_headroom};
@@ -25,7 +26,8 @@ impl Partition {
         }
         let view = self.view.load();
         let min_isr = view.min_isr().unwrap_or(0);
-        check_followers(&view.isr, min_isr, |id| self.disk_on(id).is_full()).map_err(|cause| {
+        let is_full = |id| Some(id) != view.leader && self.disk_on(id).is_full();
+        check_followers(&view.isr, min_isr, is_full).map_err(|cause| {
             let log_dir = self.log.log_dir();
             StorageError::NoSpace { log_dir, cause }.into()
         })
@@ -94,9 +96,43 @@ impl Partition {
             && !self.log.is_disk_full()
     }
 
-    /// What `follower` has reported about the disk of its replica.
-    fn disk_on(&self, follower: BrokerId) -> DiskState {
-        let reported = self.with_image(|it| self.context.follower_disks.of(it, follower));
+    /// Whether `follower` belongs outside this leader's ISR for its slow disk. A replica that is being added does not,
+    /// since its reassignment would never end.
+    pub(super) fn is_too_slow(&self, follower: BrokerId) -> bool {
+        if !self.context.follower_disks.worst().is_slow() {
+            return false;
+        }
+        let (disk, view) = (self.disk_on(follower), self.view.load());
+        disk.is_slow() && !view.uncounted.contains(&follower) && {
+            let others = view.isr.iter().filter(|id| **id != follower);
+            let others = Vec::from_iter(others.map(|id| self.disk_on(*id)));
+            is_kept_out(disk, &others, view.min_isr().unwrap_or(usize::MAX))
+        }
+    }
+
+    /// Has the fetch sessions look at this partition again if a follower is outside its ISR. They skip it while that
+    /// [is too slow](Self::is_too_slow).
+    pub(in crate::runtime) fn reconsider_slow_followers(&self) {
+        let view = self.view.load();
+        if view.leads_followers() && view.isr.len() < view.replicas.len() {
+            self.log_end_watch.wake_all();
+        }
+    }
+
+    /// Notes that this follower has appended `bytes` that still leave it behind the high watermark. Catching up does not
+    /// make its disk slow. A reassignment is no such excuse, since it may copy for hours beside replicas that are in sync.
+    pub(in crate::runtime) fn on_backlog_copied(&self, bytes: usize) {
+        if !(self.view.load().uncounted).contains(&self.context.local_broker()) {
+            self.log.note_backlog(bytes);
+        }
+    }
+
+    /// The disk of the replica on `broker`: this one's own, or what a follower has reported.
+    fn disk_on(&self, broker: BrokerId) -> DiskState {
+        if broker == self.context.local_broker() {
+            return self.log.disk_state();
+        }
+        let reported = self.with_image(|it| self.context.follower_disks.of(it, broker));
         reported.flatten().unwrap_or_default()
     }
 

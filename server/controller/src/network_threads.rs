@@ -21,11 +21,15 @@ impl NetworkThreads {
     /// Watches the threads of the caller's tokio runtime. A current-thread runtime is not watched, since it runs only
     /// when its owner drives it.
     pub(crate) fn current() -> Self {
-        let has_threads = |it: &Handle| it.runtime_flavor() == RuntimeFlavor::MultiThread;
         Self {
-            runtime: Handle::try_current().ok().filter(has_threads),
+            runtime: Handle::try_current().ok(),
             probe: None,
         }
+    }
+
+    /// The runtime of these threads; `None` if the caller of [`Self::current`] had none.
+    pub(crate) fn runtime(&self) -> Option<&Handle> {
+        self.runtime.as_ref()
     }
 
     /// Checks that the network threads run, by an empty probe task. Returns at once unless the probe of an earlier call
@@ -38,7 +42,9 @@ impl NetworkThreads {
             // The probe fails only when the runtime ends.
             let _ = probe.await;
         }
-        self.probe = (self.runtime.as_ref()).map(|it| (it.spawn(async {}), clock::now()));
+        let has_threads = |it: &&Handle| it.runtime_flavor() == RuntimeFlavor::MultiThread;
+        self.probe =
+            (self.runtime().filter(has_threads)).map(|it| (it.spawn(async {}), clock::now()));
     }
 }
 

@@ -7,6 +7,7 @@
 //! - No request is decided in an epoch before the entry that begins the epoch is applied.
 //! - A request that was proposed is refused only if its entry can never be committed: see [`crate::in_flight`].
 //! - Disk space for an entry is reserved before it is proposed.
+//! - This thread makes no disk call. The quorum's thread makes them, where one that hangs costs the leadership.
 //!
 //! # Example
 //! The node wins epoch 6, with the metadata log ending at offset 102. It proposes the `LeaderChange` batch at 102, and
@@ -38,7 +39,6 @@ use super::quorum::{Quorum, QuorumEvent, Role};
 use crate::deadline::sleep_until_due;
 use crate::error::ControllerError;
 use crate::metadata::{MetadataError, MetadataPublisher, leader_change_batch};
-use crate::quorum_state;
 use crate::quorum_view::{ControllerNode, QuorumView};
 
 /// The most requests that share one entry.
@@ -104,7 +104,6 @@ impl Writer {
         mut requests: mpsc::Receiver<Box<dyn ChangeRequest>>,
         mut events: mpsc::UnboundedReceiver<QuorumEvent>,
     ) {
-        let mut reserve_due = clock::now() + crate::Reserve::PAUSE;
         self.state.leaderless_since = Some(clock::now());
         let mut received = Vec::with_capacity(MAX_GROUP);
         loop {
@@ -135,9 +134,6 @@ impl Writer {
                     self.advance();
                 }
                 () = sleep_until_due(gives_up_at) => self.give_up(),
-                () = tokio::time::sleep_until(reserve_due) => {
-                    reserve_due = self.quorum.disk_space().hold_reserve();
-                }
                 () = tokio::time::sleep(STOP_TIMEOUT), if is_waiting && self.state.is_stopping => {
                     tracing::info!(
                         "timed out waiting for the other controllers to commit pending metadata changes; shutting \
@@ -191,7 +187,6 @@ impl Writer {
                 leader = role.leader.unwrap_or(-1),
                 "the quorum has a new epoch or leader"
             );
-            self.write_quorum_state();
         }
         if role.leader.is_none() {
             self.state.leaderless_since.get_or_insert_with(clock::now);
@@ -212,15 +207,6 @@ impl Writer {
         } else {
             // This node leads again and has applied all entries of earlier epochs. That one was not among them.
             self.settle(Fate::Dropped);
-        }
-    }
-
-    /// Writes the epoch and leader to Kafka's `quorum-state` file. Nothing depends on it, so a failure is only logged.
-    fn write_quorum_state(&self) {
-        let Role { epoch, leader, .. } = self.state.role;
-        let dir = self.view.metadata_log().dir();
-        if let Err(error) = quorum_state::write(dir, epoch, leader, &self.view.voter_ids()) {
-            tracing::debug!(%error, "cannot write the quorum-state file");
         }
     }
 
@@ -336,7 +322,11 @@ impl Writer {
                 port,
             }
         });
-        self.view.set_active_controller(node);
+        // A heartbeat may have named the leader of an epoch that the quorum's thread has yet to report.
+        let known = self.view.active_controller().borrow().clone();
+        if self.state.failed.is_some() || known.is_none_or(|known| known.epoch <= role.epoch) {
+            self.view.set_active_controller(node);
+        }
         if self.state.failed.is_none() {
             let is_active = self.is_active();
             self.activation.send_if_modified(|activation| {

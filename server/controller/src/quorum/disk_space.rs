@@ -5,10 +5,10 @@ pub(super) mod tests;
 
 use std::sync::Arc;
 
-use highwater_host::clock::Instant;
 use highwater_host::fs;
 use highwater_storage::Log;
 use parking_lot::Mutex;
+use tokio::time::{sleep, sleep_until};
 
 use super::log_store::LogStore;
 use crate::metadata::MetadataError;
@@ -18,7 +18,7 @@ use crate::reserve::{AMPLE_BYTES, RESERVE_BYTES, Reserve, Room};
 const STEP_BYTES: u64 = 64 << 10;
 
 /// The disk space of the two files that an entry goes to: the quorum log and the metadata log.
-pub(crate) struct DiskSpace {
+pub(super) struct DiskSpace {
     store: LogStore,
     log: Arc<Log>,
     reserve: Arc<Mutex<Reserve>>,
@@ -43,7 +43,7 @@ impl DiskSpace {
     /// Allocates disk space for an entry of `bytes` in the quorum log and the metadata log, so that writing it cannot
     /// find the disk full. If it is full now, `may_use_reserve` allows deleting the [`Reserve`] file, which holds space
     /// for emergencies. A failure makes `has_room` false.
-    pub(crate) fn reserve(&self, bytes: u64, may_use_reserve: bool) -> Result<(), MetadataError> {
+    pub(super) fn reserve(&self, bytes: u64, may_use_reserve: bool) -> Result<(), MetadataError> {
         let take = || {
             #[cfg(test)]
             self.full_disk.refuse()?;
@@ -80,9 +80,13 @@ impl DiskSpace {
         }
     }
 
-    /// Creates the [`Reserve`] file, which sets space aside for a full disk, if it is missing and the disk has ample
-    /// space. Returns when to call this again.
-    pub(crate) fn hold_reserve(&self) -> Instant {
-        self.reserve.lock().keep()
+    /// Creates the [`Reserve`] file, which sets space aside for a full disk, whenever it is missing and the disk has
+    /// ample space. Blocks on the disk, and never returns.
+    pub(super) async fn keep_reserve(&self) {
+        sleep(Reserve::PAUSE).await;
+        loop {
+            let due = self.reserve.lock().keep();
+            sleep_until(due).await;
+        }
     }
 }

@@ -27,8 +27,8 @@ use super::network::QuorumClient;
 use super::node::Node;
 use super::types::{LogId, Raft};
 
-/// The election timeout, in leases, of a voter that is being removed, has a full disk or cannot be reached. The other
-/// voters should win, but it must run in the end, since it may have entries that they lack.
+/// The election timeout, in leases, of a voter that is being removed, has a full or slow disk or cannot be reached. The
+/// other voters should win, but it must run in the end, since it may have entries that they lack.
 const RELUCTANT_LEASES: u32 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,13 +40,23 @@ enum PreVote {
 }
 
 /// Answers a pre-vote: whether this node would vote for a candidate whose log ends with `last_log_id`. It would if it
-/// neither is nor hears a live leader, and that log reaches both its own and its `min_log_id`, the last entry that it
-/// may have acknowledged before it lost its log. The answer binds nobody.
+/// neither is nor hears a live leader, awaits no votes, and that log reaches both its own and its `min_log_id`, the last
+/// entry that it may have acknowledged before it lost its log. The answer binds nobody.
 pub(super) fn would_vote(raft: &Raft, node: &Node, last_log_id: Option<LogId>) -> bool {
     let leads =
         raft.metrics().borrow().state == ServerState::Leader && !node.lease_left().is_zero();
     let hears_a_leader = node.silent_for(1) > clock::now();
-    !leads && !hears_a_leader && last_log_id >= node.store.last_log_id().max(node.min_log_id())
+    let is_free = !leads && !hears_a_leader && !awaits_votes(node);
+    is_free && last_log_id >= node.store.last_log_id().max(node.min_log_id())
+}
+
+/// Whether this node is a candidate whose votes may still be waiting for the disks. On slow disks, each further election
+/// would else begin before the last one could end.
+fn awaits_votes(node: &Node) -> bool {
+    let (vote, stood_at) = (node.vote(), *node.stood_at.lock());
+    !vote.committed
+        && vote.leader_id.voted_for() == Some(node.roster.id())
+        && stood_at.is_some_and(|at| at.elapsed() < node.time_for_disks_of_majority())
 }
 
 /// Runs the election timer until Raft shuts down: whenever the election timeout passes, holds a pre-vote and, if that
@@ -69,11 +79,11 @@ pub(super) async fn stand_for_elections(raft: Raft, node: Arc<Node>) {
         if outcome == PreVote::Vetoed {
             vetoed = Some(last_log_id);
         }
-        if outcome == PreVote::Granted
-            && lease_end(&raft, &node) <= clock::now()
-            && let Err(error) = raft.trigger().elect().await
-        {
-            return tracing::debug!(%error, "cannot start an election because Raft has shut down");
+        if outcome == PreVote::Granted && lease_end(&raft, &node) <= clock::now() {
+            *node.stood_at.lock() = Some(clock::now());
+            if let Err(error) = raft.trigger().elect().await {
+                return tracing::debug!(%error, "cannot start an election because Raft has shut down");
+            }
         }
         sleep(lease / 4 + random_up_to(lease - lease / 4)).await;
     }
@@ -96,9 +106,12 @@ fn lease_end(raft: &Raft, node: &Node) -> Instant {
     let roster = &node.roster;
     let is_reluctant = is_leaving(&roster.membership(), roster.id())
         || !node.disk_space.has_room()
+        || node.is_slower_than_any()
         || node.reach.is_deaf();
-    match raft.metrics().borrow().state {
+    let state = raft.metrics().borrow().state;
+    match state {
         ServerState::Leader => clock::now() + node.lease.limit(),
+        _ if awaits_votes(node) => clock::now() + node.lease.limit() / 4,
         _ if is_reluctant => node.silent_for(RELUCTANT_LEASES),
         _ => node.silent_for(1),
     }

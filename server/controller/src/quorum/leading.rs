@@ -1,5 +1,5 @@
 //! The leader's timer: it sends heartbeats, and steps down when it has lost its majority, is being removed, cannot
-//! be reached, or has a full disk while others have space.
+//! be reached, or has a full or slow disk while others do not.
 
 use std::sync::Arc;
 
@@ -30,6 +30,8 @@ enum Reason {
     Deaf,
     /// Its disk is full while a majority can write.
     FullDisk,
+    /// Its disk is [far slower](super::disk_speed) than those of a majority.
+    SlowDisk,
 }
 
 impl Reason {
@@ -40,6 +42,10 @@ impl Reason {
             Self::Replaced => (Level::INFO, "it is being removed"),
             Self::Deaf => (Level::WARN, DEAF),
             Self::FullDisk => (Level::WARN, "its disk is full"),
+            Self::SlowDisk => (
+                Level::WARN,
+                "its disk is far slower than those of the others",
+            ),
         }
     }
 }
@@ -54,12 +60,14 @@ fn reason_to_step_down(
     is_replaced: bool,
     alone_is_deaf: bool,
     alone_is_full: bool,
+    alone_is_slow: bool,
 ) -> Option<Reason> {
     match unanswered {
         HEARTBEATS_IN_LEASE.. => Some(Reason::NoMajority),
         _ if is_replaced => Some(Reason::Replaced),
         _ if alone_is_deaf => Some(Reason::Deaf),
-        _ => alone_is_full.then_some(Reason::FullDisk),
+        _ if alone_is_full => Some(Reason::FullDisk),
+        _ => alone_is_slow.then_some(Reason::SlowDisk),
     }
 }
 
@@ -100,9 +108,15 @@ pub(super) async fn lead(raft: Raft, node: Arc<Node>, mut threads: NetworkThread
         let is_deaf = hearing.check(&node, is_new_term) && unanswered == 0;
         let alone_is_deaf = is_deaf && others_can_write(&now, &node);
         let alone_is_full = !may_write && others_can_write(&now, &node);
-        let Some(reason) =
-            reason_to_step_down(unanswered, is_replaced, alone_is_deaf, alone_is_full)
-        else {
+        // No successor need have every entry: a slow leader that is kept busy is always one ahead.
+        let alone_is_slow = node.is_slower_than_majority();
+        let Some(reason) = reason_to_step_down(
+            unanswered,
+            is_replaced,
+            alone_is_deaf,
+            alone_is_full,
+            alone_is_slow,
+        ) else {
             if !std::mem::replace(&mut stays_deaf, is_deaf) && is_deaf {
                 tracing::warn!(
                     reason = DEAF,
@@ -170,15 +184,16 @@ mod tests {
 
     #[test]
     fn a_leader_steps_down_only_where_another_can_do_better() {
-        for (unanswered, is_replaced, alone_is_deaf, alone_is_full, reason) in [
-            (3, false, false, false, None),
-            (4, false, false, false, Some(Reason::NoMajority)),
-            (4, true, true, true, Some(Reason::NoMajority)),
-            (0, true, false, false, Some(Reason::Replaced)),
-            (0, false, true, false, Some(Reason::Deaf)),
-            (0, false, false, true, Some(Reason::FullDisk)),
+        for (unanswered, [is_replaced, is_deaf, is_full, is_slow], reason) in [
+            (3, [false; 4], None),
+            (4, [false; 4], Some(Reason::NoMajority)),
+            (4, [true; 4], Some(Reason::NoMajority)),
+            (0, [true, false, false, false], Some(Reason::Replaced)),
+            (0, [false, true, false, false], Some(Reason::Deaf)),
+            (0, [false, false, true, false], Some(Reason::FullDisk)),
+            (0, [false, false, false, true], Some(Reason::SlowDisk)),
         ] {
-            let given = reason_to_step_down(unanswered, is_replaced, alone_is_deaf, alone_is_full);
+            let given = reason_to_step_down(unanswered, is_replaced, is_deaf, is_full, is_slow);
             assert_eq!(given, reason);
         }
     }

@@ -36,6 +36,8 @@ struct Acks {
     sent: BTreeMap<u64, Instant>,
     /// The last entry that each has acknowledged.
     matched: BTreeMap<u64, LogId>,
+    /// Those that have refused the last request of openraft, as on a full disk.
+    refusing: Ids,
     /// Whether a follower has lost an entry that it acknowledged, so that the leader's counts of this term are wrong.
     is_void: bool,
 }
@@ -61,6 +63,25 @@ impl Lease {
             let last = acks.sent.entry(other).or_insert(sent);
             *last = sent.max(*last);
         }
+    }
+
+    /// When the leader sent the latest request that the peer `other` has accepted.
+    pub(super) fn last_ack(&self, other: u64) -> Option<Instant> {
+        self.acks.lock().sent.get(&other).copied()
+    }
+
+    /// Records whether the peer `other` has refused a request. While it refuses entries, it must not renew the lease.
+    pub(super) fn set_refused_by(&self, other: u64, has_refused: bool) {
+        let refusing = &mut self.acks.lock().refusing;
+        if has_refused {
+            refusing.insert(other);
+        } else {
+            refusing.remove(&other);
+        }
+    }
+
+    pub(super) fn is_refused_by(&self, other: u64) -> bool {
+        self.acks.lock().refusing.contains(&other)
     }
 
     /// Records that the peer `other` has acknowledged the entries up to `last` in `term`.

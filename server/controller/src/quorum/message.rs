@@ -5,6 +5,7 @@
 //! Each release reads as many parts of a request or answer as it knows, so a new part goes at the end.
 
 use std::io::{self, ErrorKind};
+use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use openraft::EntryPayload;
@@ -106,12 +107,16 @@ pub(super) struct Responder {
     pub(super) profile: Profile,
     pub(super) leader: Option<(u64, Address)>,
     pub(super) status: LogStatus,
+    /// How long its syncs have taken of late. It is the last part of an answer, and zero if a release sends none.
+    #[serde(skip)]
+    pub(super) sync_time: Duration,
 }
 
 pub(super) fn encode_answer(answer: &Answer, responder: &Responder) -> io::Result<Vec<u8>> {
     // Without it, a leader of 0.1.35 would not expect this node to call it.
     let calls_leader = true;
-    postcard::to_vec(&(answer, responder, calls_leader)).map_err(io::Error::other)
+    let sync_ms = u32::try_from(responder.sync_time.as_millis()).unwrap_or(u32::MAX);
+    postcard::to_vec(&(answer, responder, calls_leader, sync_ms)).map_err(io::Error::other)
 }
 
 /// The inverse of [`encode_answer`]. A refusal becomes an error of the kind `PermissionDenied`. No [`Responder`] is
@@ -119,7 +124,15 @@ pub(super) fn encode_answer(answer: &Answer, responder: &Responder) -> io::Resul
 pub(super) fn decode_answer(bytes: &[u8]) -> io::Result<(Answer, Responder)> {
     match crate::decoding::take(bytes)? {
         (Answer::Refused(reason), _) => Err(io::Error::new(ErrorKind::PermissionDenied, reason)),
-        (answer, rest) => Ok((answer, crate::decode(rest)?)),
+        (answer, rest) => {
+            let (mut responder, rest): (Responder, _) = crate::decoding::take(rest)?;
+            if let [_calls_leader, sync_ms @ ..] = rest
+                && !sync_ms.is_empty()
+            {
+                responder.sync_time = Duration::from_millis(crate::decode::<u32>(sync_ms)?.into());
+            }
+            Ok((answer, responder))
+        }
     }
 }
 
@@ -158,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_is_encoded_as_by_0_1_35() {
+    fn an_answer_begins_as_that_of_0_1_35() {
         let responder = Responder {
             profile: Profile {
                 address: ("a".to_owned(), 9),
@@ -173,6 +186,7 @@ mod tests {
                 stored_id: Some(3),
                 ..LogStatus::default()
             },
+            sync_time: Duration::from_millis(5),
         };
         let parts: [&[u8]; 6] = [
             b"\x06",
@@ -183,9 +197,12 @@ mod tests {
             b"\x01\x03\x01",
         ];
         let bytes = encode_answer(&Answer::Ping, &responder).expect("encoded");
-        assert_eq!(bytes, parts.concat());
+        assert_eq!(bytes, [&parts.concat()[..], b"\x05"].concat());
         let (_, decoded) = decode_answer(&bytes).expect("decoded");
         assert_eq!(decoded.status, responder.status);
+        assert_eq!(decoded.sync_time, responder.sync_time);
+        let (_, earlier) = decode_answer(&parts.concat()).expect("decoded");
+        assert_eq!(earlier.sync_time, Duration::ZERO);
     }
 
     #[test]

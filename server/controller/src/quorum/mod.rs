@@ -2,7 +2,8 @@
 //! and timers, and adds what Raft leaves out: disks that were emptied or restored, and changes of the voters.
 //!
 //! The quorum has a thread of its own, which may block on the disk. It reports to the controller's thread by
-//! [`QuorumEvent`]s, in the order in which things happened.
+//! [`QuorumEvent`]s, in the order in which things happened. Meanwhile the network threads keep up the [`heartbeats`],
+//! and time the disk ([`disk_speed`]).
 //!
 //! # Terms
 //! - The *quorum log* is Raft's log, in a file of its own. Applying a committed entry appends its record batches to the
@@ -35,8 +36,10 @@ mod bootstrap_server;
 mod copy_detector;
 mod dialer;
 mod disk_space;
+mod disk_speed;
 mod election;
 mod event;
+mod heartbeats;
 mod history_check;
 mod identity;
 mod leading;
@@ -51,6 +54,7 @@ mod network;
 mod node;
 mod origin;
 mod plan;
+mod raft_runtime;
 mod reach;
 mod reachable;
 mod rebuild;
@@ -62,6 +66,7 @@ mod running;
 mod snapshot_meta;
 mod start;
 mod state_machine;
+mod sync_times;
 mod transfer;
 mod types;
 mod watch;

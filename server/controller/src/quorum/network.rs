@@ -10,7 +10,7 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
-use super::dialer::Connection;
+use super::dialer::{Connection, Dialer};
 use super::history_check::Trailer;
 use super::member::Address;
 use super::message::{
@@ -26,6 +26,7 @@ const MAX_ANSWER_BYTES: usize = 64 << 10;
 pub(super) struct QuorumClient {
     pub(super) node: Arc<Node>,
     pub(super) target: u64,
+    dialer: Dialer,
     /// A fixed address to call. Without one, the roster is asked for each new connection.
     address: Option<Address>,
     /// The open connection and its address. It is taken out during a request, so that a cancelled request drops it, and
@@ -40,8 +41,17 @@ impl QuorumClient {
         Self {
             node: Arc::clone(node),
             target,
+            dialer: node.dialer.clone(),
             address,
             connection: None,
+        }
+    }
+
+    /// A client that takes over no connection of the quorum's thread, which would stall whenever that thread is blocked.
+    pub(super) fn on_network_threads(node: &Arc<Node>, target: u64) -> Self {
+        Self {
+            dialer: Dialer::new(&node.roster.settings),
+            ..Self::new(node, target, None)
         }
     }
 
@@ -159,7 +169,7 @@ impl QuorumClient {
 
     /// Opens a connection to the peer within one lease, and returns it with the address that was dialled.
     async fn connect(&self) -> io::Result<(Connection, Address)> {
-        let Node { roster, dialer, .. } = &*self.node;
+        let (roster, dialer) = (&self.node.roster, &self.dialer);
         let address = (self.address.clone()).or_else(|| roster.address_to_dial(self.target));
         let address = address
             .ok_or_else(|| io::Error::other("the other controller's address is not known"))?;

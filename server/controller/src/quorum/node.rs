@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use super::dialer::Dialer;
 use super::disk_space::DiskSpace;
 use super::event::{Events, QuorumEvent};
+use super::heartbeats::Loyalty;
 use super::identity::LogStatus;
 use super::lease::Lease;
 use super::log_store::LogStore;
@@ -16,8 +17,10 @@ use super::origin::runs_alone;
 use super::reach::Reach;
 use super::reachable::Reachable;
 use super::roster::{OwnId, Roster, own_address};
-use super::types::{LogId, Vote};
-use crate::quorum_view::QuorumView;
+use super::sync_times::SyncTimes;
+use super::types::{LogId, Vote, epoch_of};
+use crate::quorum_view::{ControllerNode, QuorumView};
+use crate::raft_id::node_id;
 
 pub(super) struct Node {
     pub(super) cluster_id: Arc<str>,
@@ -29,10 +32,14 @@ pub(super) struct Node {
     pub(super) has_data: bool,
     pub(super) store: LogStore,
     pub(super) disk_space: DiskSpace,
+    pub(super) sync_times: Mutex<SyncTimes>,
     pub(super) roster: Roster,
     pub(super) lease: Lease,
     /// When a leader, or a candidate that this node votes for, was last heard from.
     pub(super) last_contact: Mutex<Option<Instant>>,
+    pub(super) loyalty: Mutex<Loyalty>,
+    /// When this node last became a candidate.
+    pub(super) stood_at: Mutex<Option<Instant>>,
     pub(super) dialer: Dialer,
     pub(super) reach: Reach,
     pub(super) reachable: Reachable,
@@ -97,6 +104,27 @@ impl Node {
     /// Restarts the election timeout, as when a leader was heard or a vote granted.
     pub(super) fn on_contact(&self) {
         *self.last_contact.lock() = Some(clock::now());
+    }
+
+    /// Whether this node accepts a [bare heartbeat](super::heartbeats) of `leader` without openraft. Its broker then
+    /// knows the active controller at once, although the quorum's thread may have syncs to finish first.
+    pub(super) fn accept_heartbeat(&self, leader: Vote) -> bool {
+        let accepts = !self.hangs() && {
+            let mut loyalty = self.loyalty.lock();
+            loyalty.on_heartbeat(leader, self.vote(), clock::now())
+        };
+        if accepts && let Some(id) = leader.leader_id.voted_for() {
+            self.on_contact();
+            self.view.on_leader_heard();
+            let (host, port) = self.roster.address(id).unwrap_or_default();
+            self.view.set_active_controller(Some(ControllerNode {
+                id: node_id(id),
+                epoch: epoch_of(leader.leader_id.term),
+                host,
+                port,
+            }));
+        }
+        accepts
     }
 
     /// The instant that is `leases` leases after the last contact with a leader or candidate; now, if there was none.

@@ -14,7 +14,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use highwater_host::clock::{self, Instant};
-use openraft::ServerState;
 use parking_lot::Mutex;
 use tokio::time::{sleep_until, timeout};
 
@@ -22,7 +21,7 @@ use super::member::{Ids, Membership};
 use super::message::Message;
 use super::network::QuorumClient;
 use super::node::Node;
-use super::types::Raft;
+use crate::quorum_view::ControllerNode;
 
 /// Even with a long lease, since the fencing of a broker may wait for the next ping.
 const PING_INTERVAL: Duration = Duration::from_millis(500);
@@ -161,23 +160,30 @@ impl Hearing {
     }
 }
 
-/// Pings the leader at least twice a lease while this node is a voter that follows one. Returns when Raft shuts down.
-pub(super) async fn call_leaders(raft: Raft, node: Arc<Node>) {
-    let (lease, mut metrics) = (node.lease.limit(), raft.server_metrics());
+/// Pings the leader at least twice a lease while this node is a voter that follows one. Must run on the network threads,
+/// so that a slow disk here does not make the leader seem unreachable. Never returns.
+pub(super) async fn call_leaders(node: Arc<Node>) {
+    let (lease, mut active) = (node.lease.limit(), node.view.active_controller());
+    let own = node.roster.id();
+    let is_other = |leader: &ControllerNode| leader.id != node.roster.settings.node_id;
     let mut client: Option<QuorumClient> = None;
     loop {
-        let follows = metrics
-            .wait_for(|now| now.state == ServerState::Follower && now.current_leader.is_some());
-        let Ok(leader) = follows.await.map(|now| now.current_leader) else {
-            return;
-        };
+        // The sender lives as long as the view.
+        drop(
+            active
+                .wait_for(|now| now.as_ref().is_some_and(is_other))
+                .await,
+        );
         let next_at = clock::now() + PING_INTERVAL.min(lease / 2);
+        let leader = node.view.leader_id().map(|id| node.roster.voter(id));
         client.take_if(|client| Some(client.target) != leader);
+        let is_voter = node.roster.membership().voter_ids().any(|id| id == own);
         // A leader that is not heard may be gone, which is for the election to find out.
         if let Some(leader) =
-            leader.filter(|id| *id != node.roster.id() && node.silent_for(1) > clock::now())
+            leader.filter(|id| is_voter && *id != own && node.silent_for(1) > clock::now())
         {
-            let client = client.get_or_insert_with(|| QuorumClient::new(&node, leader, None));
+            let client =
+                client.get_or_insert_with(|| QuorumClient::on_network_threads(&node, leader));
             // The client logs who does not answer, and it is the leader that acts on it.
             let _ = timeout(lease, client.call(Message::Ping)).await;
         }

@@ -23,6 +23,8 @@ use crate::voter_set::VoterSet;
 
 /// The most peers that are remembered. A bound is needed because a sender may claim any id.
 const MAX_HEARD: usize = 64;
+/// For how many times `live_for` a peer's sync time holds. Without a leader, a round of pings takes up to one and a half.
+const SYNC_TIME_HOLDS: u32 = 2;
 
 pub(super) struct Roster {
     pub(super) settings: QuorumSettings,
@@ -63,7 +65,14 @@ pub(super) struct OwnId {
 struct Heard {
     at: Instant,
     profile: Profile,
-    can_write: bool,
+    disk: PeerDisk,
+}
+
+/// What a peer's last answer said about its disk.
+#[derive(Clone, Copy, Default)]
+struct PeerDisk {
+    is_full: bool,
+    sync_time: Duration,
 }
 
 impl Roster {
@@ -197,14 +206,15 @@ impl Roster {
             state.reached.insert(id, address.clone());
         }
         drop(state);
-        let Responder {
-            profile, status, ..
-        } = responder;
-        self.on_heard(status.id, profile.clone(), Some(status.can_write));
+        let disk = PeerDisk {
+            is_full: !responder.status.can_write,
+            sync_time: responder.sync_time,
+        };
+        self.on_heard(responder.status.id, responder.profile.clone(), Some(disk));
     }
 
     /// Marks the peer `id` as live, stores what it reported, and notifies `news` if the leader may have to act on it.
-    fn on_heard(&self, id: u64, profile: Profile, can_write: Option<bool>) {
+    fn on_heard(&self, id: u64, profile: Profile, disk: Option<PeerDisk>) {
         let mut state = self.state.lock();
         if id == state.id || id == ANY_NODE {
             return;
@@ -215,7 +225,7 @@ impl Roster {
         let heard = Heard {
             at: clock::now(),
             profile,
-            can_write: can_write.or(known.map(|it| it.can_write)).unwrap_or(true),
+            disk: disk.or(known.map(|it| it.disk)).unwrap_or_default(),
         };
         // An admitted peer may have asked under another id before. Forget that id, or it would be made a learner.
         if heard.profile.may_vote {
@@ -267,7 +277,14 @@ impl Roster {
     pub(super) fn can_write(&self, id: u64) -> bool {
         let state = self.state.lock();
         let heard = state.heard.get(&id);
-        heard.is_some_and(|heard| self.is_live(heard) && heard.can_write)
+        heard.is_some_and(|heard| self.is_live(heard) && !heard.disk.is_full)
+    }
+
+    /// How long the syncs of the peer with the Raft id `id` take; `None` if it was not heard recently.
+    pub(super) fn sync_time(&self, id: u64) -> Option<Duration> {
+        let state = self.state.lock();
+        let heard = state.heard.get(&id)?;
+        (heard.at.elapsed() < self.live_for * SYNC_TIME_HOLDS).then_some(heard.disk.sync_time)
     }
 
     /// Whether a controller with the `node.id` of `id` is running under another Raft id. This node counts too.

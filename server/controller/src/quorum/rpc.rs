@@ -19,6 +19,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::election::would_vote;
 use super::event::QuorumEvent;
+use super::heartbeats::is_bare;
 use super::history_check::{Trailer, conflict, lacks_committed};
 use super::member::entry_bytes;
 use super::message::{
@@ -161,6 +162,7 @@ impl QuorumServer {
             profile: roster.profile(),
             leader: roster.leader(),
             status,
+            sync_time: self.node.sync_time(),
         };
         let response = encode_answer(&answer, &responder)?;
         view.counters().on_served(body.len(), response.len());
@@ -224,6 +226,7 @@ impl QuorumServer {
             return Err(self.refuse_history(envelope, Divergence::Offset(offset)));
         }
         match &envelope.message {
+            Message::AppendEntries(request) if is_bare(request) => Ok(None),
             Message::AppendEntries(request) => {
                 let request = request.clone();
                 let index = self.on_disk(move |node| {
@@ -257,15 +260,21 @@ impl QuorumServer {
         refusal
     }
 
-    /// Passes a vote request to openraft, unless the candidate's log ends before this node's `min_log_id`. A granted
-    /// vote restarts the election timeout.
+    /// Passes a vote request to openraft, unless the candidate's log ends before this node's `min_log_id`, or this node
+    /// has just accepted a bare heartbeat. A granted vote restarts the election timeout.
     async fn vote(&self, raft: &Raft, request: VoteRequest<u64>) -> Result<Answer, Refusal> {
         let node = &self.node;
         if request.last_log_id < node.min_log_id() {
             let refusal = VoteResponse::new(node.vote(), node.min_log_id(), false);
             return Ok(Answer::Vote(refusal));
         }
+        let (candidate, lease) = (request.vote, node.lease.limit());
+        if !(node.loyalty.lock()).on_vote_request(candidate, lease, clock::now()) {
+            let refusal = VoteResponse::new(node.vote(), node.store.last_log_id(), false);
+            return Ok(Answer::Vote(refusal));
+        }
         let response = raft.vote(request).await.map_err(Refusal::failed)?;
+        node.loyalty.lock().on_vote_answered(candidate);
         if response.vote_granted {
             node.on_contact();
             node.lease.on_term(response.vote.leader_id().term);
@@ -290,6 +299,10 @@ impl QuorumServer {
         raft: &Raft,
         request: AppendEntriesRequest<QuorumTypes>,
     ) -> Result<Answer, Refusal> {
+        let is_running = || raft.metrics().borrow().running_state.is_ok();
+        if is_bare(&request) && is_running() && self.node.accept_heartbeat(request.vote) {
+            return Ok(Answer::AppendEntries(AppendEntriesResponse::Success));
+        }
         if !is_continuous(request.prev_log_id, &request.entries) {
             return Err(Refusal::EntryGap);
         }

@@ -7,7 +7,6 @@ use highwater_host::task;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
-use super::disk_space::DiskSpace;
 use super::event::QuorumEvent;
 use super::rpc::QuorumServer;
 use super::state_machine::StateMachine;
@@ -62,9 +61,9 @@ impl Quorum {
         roster.address(roster.voter(id))
     }
 
-    /// Reserves disk space for an entry of `bytes`, as [`DiskSpace::reserve`] does, and blocks until that is done.
+    /// Reserves disk space for an entry of `bytes`, in both logs, and blocks until that is done.
     ///
-    /// The work runs on the quorum's thread. If the disk hangs, heartbeats then stop and another controller is elected;
+    /// The work runs on the quorum's thread. If the disk hangs, the probes then notice and another controller is elected;
     /// nobody would notice if only the caller were stuck.
     pub(crate) fn reserve(&self, bytes: u64, may_use_reserve: bool) -> Result<(), MetadataError> {
         let node = Arc::clone(&self.server.node);
@@ -76,11 +75,6 @@ impl Quorum {
         self.runtime.spawn(task::boxed(reserve));
         // After Raft has shut down, no entry is written that would need the space.
         reserved.recv().unwrap_or(Ok(()))
-    }
-
-    /// The tracker of free space on the metadata disk, which also keeps the emergency reserve.
-    pub(crate) fn disk_space(&self) -> &DiskSpace {
-        &self.server.node.disk_space
     }
 
     /// Whether the metadata log ends inside a metadata transaction (KIP-868) that is neither ended nor aborted.

@@ -9,6 +9,7 @@ use highwater_storage::StorageError;
 use highwater_wire::client::resolver::prefetch;
 use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
@@ -16,8 +17,10 @@ use super::admission::{announce, until_admitted};
 use super::copy_detector::CopyDetector;
 use super::dialer::Dialer;
 use super::disk_space::DiskSpace;
+use super::disk_speed::probe_disk;
 use super::election::stand_for_elections;
 use super::event::{Events, QuorumEvent};
+use super::heartbeats::send_bare_heartbeats;
 use super::leading::lead;
 use super::lease::Lease;
 use super::log_file::LOG_FILE;
@@ -25,6 +28,7 @@ use super::log_store::{Durability, LogStore};
 use super::member::is_alone;
 use super::node::Node;
 use super::origin;
+use super::raft_runtime::NO_LIMIT_MS;
 use super::reach::{Reach, call_leaders};
 use super::reachable::Reachable;
 use super::reconfigure::{Reconfigurer, Request};
@@ -88,10 +92,13 @@ impl Quorum {
             has_data: replica.was_lost() || image.offset() >= 0,
             store: store.clone(),
             disk_space: DiskSpace::new(store.clone(), replica.log().clone(), reserve.clone()),
+            sync_times: Mutex::default(),
             lease: Lease::new(lease),
             reach: Reach::default(),
             roster,
             last_contact: Mutex::new(knows_a_leader.then(clock::now)),
+            loyalty: Mutex::default(),
+            stood_at: Mutex::default(),
             dialer: Dialer::new(settings),
             reachable: Reachable::default(),
             view: Arc::clone(view),
@@ -149,6 +156,11 @@ async fn run(
     for (host, _) in roster.others().iter().filter_map(|id| roster.address(*id)) {
         prefetch(&host);
     }
+    let mut tasks = JoinSet::new();
+    let keeper = Arc::clone(&node);
+    tasks.spawn(task::boxed(async move {
+        keeper.disk_space.keep_reserve().await
+    }));
     if node.needed_admission {
         let admitted = tokio::select! {
             biased;
@@ -167,7 +179,13 @@ async fn run(
     };
     running.send_replace(Some(raft.clone()));
     copy_detector.advance(0);
-    let mut tasks = JoinSet::new();
+    let quorum_thread = Handle::current();
+    let network = threads.runtime().unwrap_or(&quorum_thread).clone();
+    let probes = probe_disk(raft.clone(), node.clone(), quorum_thread);
+    tasks.spawn_on(task::boxed(probes), &network);
+    let heartbeats = send_bare_heartbeats(raft.clone(), node.clone());
+    tasks.spawn_on(task::boxed(heartbeats), &network);
+    tasks.spawn_on(task::boxed(call_leaders(node.clone())), &network);
     let watcher = watch_consensus(raft.clone(), node.clone(), machine.clone(), copy_detector);
     tasks.spawn(task::boxed(watcher));
     tasks.spawn(task::boxed(
@@ -202,8 +220,7 @@ async fn find_leaders(raft: Raft, node: Arc<Node>) {
         }
     }
     let elections = stand_for_elections(raft.clone(), node.clone());
-    let calls = call_leaders(raft.clone(), node.clone());
-    tokio::join!(elections, calls, announce(raft, node));
+    tokio::join!(elections, announce(raft, node));
 }
 
 /// openraft's settings. They skip openraft's validation, which compares the time limits with timers that are off here.
@@ -214,9 +231,8 @@ fn raft_config(settings: &QuorumSettings) -> Config {
         cluster_name: "controllers".to_owned(),
         // The lease: for this long after it has heard from the leader, a follower votes for nobody else.
         election_timeout_max: lease,
-        // openraft uses this as the timeout of a vote request, and panics unless it is below the maximum.
-        election_timeout_min: millis(settings.request_timeout).clamp(1, lease - 1),
-        // openraft uses these as the timeouts for entries and snapshots. `transfer` sets its own instead.
+        // openraft uses these as the timeouts for votes, entries and snapshots. `transfer` sets its own instead.
+        election_timeout_min: NO_LIMIT_MS,
         heartbeat_interval: u32::MAX.into(),
         install_snapshot_timeout: u32::MAX.into(),
         max_payload_entries: MAX_ENTRIES,

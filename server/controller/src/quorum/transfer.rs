@@ -1,30 +1,30 @@
 //! openraft's network: sends entries and snapshots to a follower over a link of any speed.
 //!
-//! openraft gives every request the same timeout, and sends no heartbeat while entries or a snapshot are under way. On
-//! a slow link a large request would never finish, and the follower would call an election. So openraft's timeouts are
-//! off: a transfer gets the time that its link has shown to need, and heartbeats go beside it on a second connection.
+//! openraft gives every request the same timeout. On a slow link a large request would never finish, and on a slow disk
+//! none. So openraft's timeouts are off: a request gets the time that its link and the receiver's disk have shown to
+//! need. Meanwhile [bare heartbeats](super::heartbeats) go beside it on a second connection.
 //!
 //! # Invariants
-//! - Every transfer has a time limit, between those of [`SLOW_BYTE`] and [`SLOWEST_BYTE`].
-//! - The heartbeats beside a transfer carry no entries and no commit index, and stop when this node's vote changes.
+//! - Every transfer has a time limit for the link, between those of [`SLOW_BYTE`] and [`SLOWEST_BYTE`].
+//! - A request ends when this node's vote changes.
 //!
 //! # Example
 //! With a lease of 1 s, leader 1 sends 100,000 bytes to follower 3 at 100 kbit/s, which takes 8 s. The first attempt
 //! gets 1 s + 100,000 × 32 µs = 4.2 s, and times out. The second gets twice that, 8.4 s, and succeeds. All the while 3
-//! gets four heartbeats a second, and 1 keeps its lease.
+//! gets three heartbeats a second, and 1 keeps its lease.
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_host::clock;
+use highwater_host::clock::{self, Instant};
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
     VoteRequest, VoteResponse,
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep_until, timeout};
 
 use super::leading::HEARTBEATS_IN_LEASE;
 use super::member::Member;
@@ -63,16 +63,15 @@ pub(super) struct Link {
 }
 
 impl Link {
-    /// Runs `send`, which carries `bytes` of metadata, under a time limit that adapts to the link. Meanwhile it sends
-    /// heartbeats with the leader's `vote` on a second connection.
+    /// Runs `send`, which carries this node's `vote` and `bytes` of metadata, under a time limit that adapts to the link
+    /// and to the peer's disk.
     async fn transfer<T>(
         &mut self,
         vote: Vote,
         bytes: usize,
         send: impl AsyncFnOnce(&mut QuorumClient) -> io::Result<T>,
     ) -> io::Result<T> {
-        let node = &self.client.node;
-        let beside = QuorumClient::new(node, self.client.target, None);
+        let (node, target) = (Arc::clone(&self.client.node), self.client.target);
         let shortest = node.lease.limit().min(node.roster.settings.request_timeout);
         let at = |byte: Duration| shortest + byte * u32::try_from(bytes).unwrap_or(u32::MAX);
         let limit = self.next_limit.clamp(at(SLOW_BYTE), at(SLOWEST_BYTE));
@@ -83,34 +82,31 @@ impl Link {
         let began = clock::now();
         let result = tokio::select! {
             biased;
-            result = timeout(limit, send(&mut self.client)) => result,
-            () = send_heartbeats(beside, vote), if bytes > 0 => Ok(Err(io::Error::other("this node is no longer the quorum leader"))),
+            result = send(&mut self.client) => result,
+            error = until_given_up(&node, target, vote, began + limit) => Err(error),
         };
+        let failure = result.as_ref().err().map(io::Error::kind);
+        (node.lease).set_refused_by(target, failure == Some(ErrorKind::PermissionDenied));
         // Neither a heartbeat nor an error, such as a refused connection, says anything about the speed.
-        if bytes > 0 && !matches!(result, Ok(Err(_))) {
+        if bytes > 0 && (failure.is_none() || began.elapsed() >= limit) {
             self.next_limit = 2 * began.elapsed();
         }
-        result?
+        result
     }
 }
 
-/// Sends empty AppendEntries requests beside a transfer, which keep the follower from calling an election and renew the
-/// leader's lease. Returns when `vote` is no longer this node's vote.
-async fn send_heartbeats(mut client: QuorumClient, vote: Vote) {
-    let lease = client.node.lease.limit();
+/// Waits until `vote` is no longer this node's vote, or until `deadline` and the time for the disk of `target` have
+/// passed. Asking again any sooner would only queue more work for that disk.
+async fn until_given_up(node: &Node, target: u64, vote: Vote, deadline: Instant) -> io::Error {
     loop {
-        sleep(lease / HEARTBEATS_IN_LEASE).await;
-        if client.node.vote() != vote {
-            return;
+        let (now, end) = (clock::now(), deadline + node.time_for_disk_of(target));
+        if now >= end {
+            return ErrorKind::TimedOut.into();
         }
-        let heartbeat = AppendEntriesRequest {
-            vote,
-            prev_log_id: None,
-            entries: Vec::new(),
-            leader_commit: None,
-        };
-        // The client logs a failure, and openraft learns of a newer leader by the answer to the transfer.
-        let _ = timeout(lease, client.append_entries(heartbeat)).await;
+        sleep_until(end.min(now + node.lease.limit() / HEARTBEATS_IN_LEASE)).await;
+        if node.vote() != vote {
+            return io::Error::other("the election or the leadership of this node has ended");
+        }
     }
 }
 
@@ -158,7 +154,9 @@ impl RaftNetwork<QuorumTypes> for Link {
     }
 
     async fn vote(&mut self, request: VoteRequest<u64>, _: RPCOption) -> Reply<VoteResponse<u64>> {
-        let answer = self.client.call(Message::Vote(request)).await;
+        let vote = request.vote;
+        let send = async |client: &mut QuorumClient| client.call(Message::Vote(request)).await;
+        let answer = self.transfer(vote, 0, send).await;
         match answer.map_err(unreachable)? {
             Answer::Vote(response) => Ok(response),
             other => Err(unreachable(unexpected(&other))),

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::member::{Member, is_leaving};
+use super::raft_runtime::RaftRuntime;
 use crate::raft_id::node_id;
 
 /// The payload of an entry of the quorum log: the record batches of the requests that were decided together.
@@ -54,7 +55,7 @@ openraft::declare_raft_types!(
         Entry = openraft::Entry<QuorumTypes>,
         SnapshotData = Cursor<Vec<u8>>,
         Responder = openraft::impls::OneshotResponder<QuorumTypes>,
-        AsyncRuntime = openraft::TokioRuntime,
+        AsyncRuntime = RaftRuntime,
 );
 
 pub(super) type Entry = openraft::Entry<QuorumTypes>;

@@ -13,6 +13,7 @@ use super::node::Node;
 use super::origin::mark_joined;
 use super::state_machine::StateMachine;
 use super::types::{Metrics, Raft, epoch_of, is_handing_over, is_membership_applied};
+use crate::quorum_state;
 use crate::raft_id::{node_id, node_ids};
 
 /// Follows openraft's metrics: reports each change of this node's [`Role`], keeps the roster and the copy marker
@@ -53,6 +54,9 @@ pub(super) async fn watch_consensus(
             break failure.to_string();
         }
         let role = role(&node, &now);
+        if (known.epoch, known.leader) != (role.epoch, role.leader) {
+            write_quorum_state(&node, role);
+        }
         if std::mem::replace(&mut known, role) != role {
             node.report(QuorumEvent::Role(role));
         }
@@ -105,6 +109,14 @@ fn on_membership(node: &Node, stored: &StoredMembership) {
         && let Err(error) = mark_joined(node.view.metadata_log().dir())
     {
         tracing::warn!(%error, "cannot record on disk that this node has joined a quorum");
+    }
+}
+
+/// Writes the epoch and leader to Kafka's `quorum-state` file. Nothing depends on it, so a failure is only logged.
+fn write_quorum_state(node: &Node, Role { epoch, leader, .. }: Role) {
+    let dir = node.view.metadata_log().dir();
+    if let Err(error) = quorum_state::write(dir, epoch, leader, &node.view.voter_ids()) {
+        tracing::debug!(%error, "cannot write the quorum-state file");
     }
 }
 

@@ -40,6 +40,17 @@ fn healthy_brokers_serve_their_clients_while_a_fault_lasts() {
     assert_seeds_pass("3", &["--event=lasting-fault"]);
 }
 
+/// Six seeds have each of three sync times on the active controller, and on any node.
+#[test]
+fn one_slow_disk_costs_no_more_than_its_node() {
+    assert_seeds_pass("6", &["--event=slow-disk"]);
+}
+
+#[test]
+fn disks_that_are_all_slow_or_stall_once_change_nothing() {
+    assert_seeds_pass("3", &["--event=equal-disks"]);
+}
+
 #[test]
 fn the_options_of_one_seed_are_refused_with_many() {
     for option in ["--json", "--log=warn", "--dir=unused"] {

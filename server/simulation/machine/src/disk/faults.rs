@@ -55,6 +55,7 @@ pub(super) struct Full {
 #[derive(Debug, Default)]
 pub(super) struct Faults {
     pub(super) max_delay_ms: u64,
+    pub(super) sync_ms: u64,
     pub(super) speed: Option<Speed>,
     /// What earlier calls have moved in less than a millisecond.
     untimed_bytes: u64,
@@ -122,7 +123,8 @@ impl Faults {
             self.max_delay_ms > 0 && (operation == Operation::Sync || rng.u32(..STALL_ODDS) == 0);
         let usual_ms = match operation {
             Operation::Read | Operation::Write => 0,
-            Operation::Sync | Operation::Rename | Operation::Remove => self.call_ms(),
+            Operation::Sync => self.call_ms() + self.sync_ms,
+            Operation::Rename | Operation::Remove => self.call_ms(),
         };
         if is_slow {
             usual_ms + rng.u64(..=self.max_delay_ms)

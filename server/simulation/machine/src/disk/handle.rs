@@ -50,6 +50,11 @@ impl Disk {
         self.state().faults.max_delay_ms = max_ms;
     }
 
+    /// Makes every fsync that begins from now on take `ms` longer, and no other call.
+    pub fn set_sync_time(&self, ms: u64) {
+        self.state().faults.sync_ms = ms;
+    }
+
     /// Gives the disk a size, of which its files take their share. That is no fault, so nothing ends it.
     pub fn set_capacity(&self, total_bytes: usize) {
         let state = &mut *self.state();

@@ -7,6 +7,7 @@ mod disks;
 mod failover;
 mod full_disks;
 mod reassignment;
+mod slow_disks;
 
 use std::fmt;
 use std::thread::sleep;
@@ -51,6 +52,10 @@ pub(crate) enum Event {
     LastByte,
     /// A firewall blocks some connections between the nodes, and stays
     LastingFault,
+    /// The syncs of one node take 0.5, 6 or 20 s
+    SlowDisk,
+    /// The syncs of all nodes are slow, or one stalls once
+    EqualDisks,
 }
 
 impl Event {
@@ -105,6 +110,8 @@ pub(crate) fn play(cluster: &Cluster, event: Event, rng: &mut Rng) {
         Event::FullDisks => full_disks::play(cluster, Filler::Producers, rng),
         Event::LastByte => full_disks::play(cluster, Filler::OtherProgram, rng),
         Event::LastingFault => super::lasting::play(cluster, rng),
+        Event::SlowDisk => slow_disks::one(cluster, rng),
+        Event::EqualDisks => slow_disks::equal(cluster, rng),
     }
     cluster.wait_until_whole();
 }
@@ -149,9 +156,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_event_has_its_turn_within_121_seeds() {
+    fn each_event_has_its_turn_within_143_seeds() {
         assert_eq!(
-            Vec::from_iter((0..121).filter_map(Event::of_seed)),
+            Vec::from_iter((0..143).filter_map(Event::of_seed)),
             Event::value_variants()
         );
     }

@@ -1,5 +1,6 @@
 //! One of `log.dirs`: its lock, its checkpoints, its journal, and the files in it that wait to be unlinked.
 
+mod failure;
 mod space;
 mod syncs;
 
@@ -102,6 +103,7 @@ pub(crate) struct LogDir {
     syncs: Mutex<syncs::Syncs>,
     /// Why the directory counts as gone, which it then does until a restart.
     loss: OnceLock<StorageError>,
+    write_tests: Mutex<failure::WriteTests>,
     failure_listener: OnceLock<FailureListener>,
     pub(crate) upkeep: DirUpkeep,
     pub(crate) calls: Arc<DiskCalls>,
@@ -153,6 +155,7 @@ impl LogDir {
             space: space::Space::new(),
             syncs: Mutex::default(),
             loss: OnceLock::new(),
+            write_tests: Mutex::default(),
             failure_listener: OnceLock::new(),
             upkeep: DirUpkeep::default(),
             calls: DiskCalls::new(path),
@@ -187,7 +190,7 @@ impl LogDir {
             .map_err(|error| StorageError::io("flush", &self.path, error.into_source()))
     }
 
-    /// Records that the directory was removed, emptied or unmounted.
+    /// Records that the directory was removed, emptied or unmounted, or that its disk has failed.
     pub(crate) fn set_gone(&self, loss: StorageError) {
         if self.loss.set(loss.clone()).is_ok() {
             tracing::error!(error = %loss, "a log directory is gone, and is not used until a restart");
@@ -234,6 +237,7 @@ impl LogDir {
 
     /// Tells the listener, if there is one, that a log in this directory has gone offline.
     pub(crate) fn on_log_failure(&self, topic_partition: &TopicPartition) {
+        self.write_tests.lock().on_log_failure();
         if let Some(FailureListener(listener)) = self.failure_listener.get() {
             listener(topic_partition);
         }

@@ -1,4 +1,4 @@
-//! Noticing that logs or log directories were removed from outside while the broker runs.
+//! Noticing that logs or log directories were removed from outside while the broker runs, or that a disk has failed.
 //!
 //! Each sweep looks at the log directory and at the logs that are in use. It looks at the idle logs only when the
 //! directory has lost an entry. An idle log has no file open, so its next append would find the loss anyway.
@@ -109,13 +109,34 @@ impl LogManager {
         }
     }
 
+    /// Checks that the disk of a directory, by [its number](Self::dir_count), still takes writes. After several calls
+    /// that find it failed, the directory counts as gone and its logs are offline. Unless the node `has_partitions`,
+    /// only the directory of the metadata log is checked. May wait for the disk.
+    pub fn check_disk(&self, dir: usize, has_partitions: bool) {
+        let metadata = self.find(&TopicPartition::new(CLUSTER_METADATA_TOPIC, 0));
+        let is_used = |log_dir: &&Arc<LogDir>| {
+            log_dir.check_not_gone().is_ok()
+                && (has_partitions || metadata.is_some_and(|log| log.lies_in(log_dir)))
+        };
+        if let Some(log_dir) = self.dirs.get(dir).filter(is_used)
+            && let Err(error) = log_dir.check_disk()
+        {
+            log_dir.set_gone(error.clone());
+            for log in self.logs_where(|log| log.lies_in(log_dir)) {
+                log.set_failed(error.clone());
+            }
+        }
+    }
+
     /// Checks that the node still has what it cannot run without. Looks at the metadata log, since a node without the
     /// broker role has no sweeps, and so may wait for the disk.
     ///
     /// # Errors
-    /// When the files of the metadata log are gone, or sweeps have found all of `log.dirs` gone.
+    /// When the files of the metadata log are gone, or its directory or all of `log.dirs` were found gone or failed.
     pub fn check_needed_dirs(&self) -> Result<(), StorageError> {
         if let Some(log) = self.find(&TopicPartition::new(CLUSTER_METADATA_TOPIC, 0)) {
+            let mut log_dirs = self.dirs.iter().filter(|log_dir| log.lies_in(log_dir));
+            log_dirs.try_for_each(|log_dir| log_dir.check_not_gone())?;
             log.fail_if_gone();
             if let Some(error) = log.failure().filter(|error| error.is_absence()) {
                 return Err(error.clone());

@@ -1,5 +1,6 @@
 mod checkpoints;
 mod cordon;
+mod failed_disks;
 mod failed_renames;
 mod links;
 mod log_starts;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use highwater_host::{clock, task};
 use highwater_network::{Listener, SocketServer};
 use highwater_storage::{LogManager, StorageError};
+use tokio::task::JoinSet;
 
 use super::background::Background;
 use super::membership::Membership;
@@ -47,7 +48,7 @@ impl RunningBroker {
     }
 
     /// Waits until this node cannot go on, and says why: its copy of the metadata no longer follows the cluster's, its
-    /// controller can write none, it cannot report a failed log, or its data was removed.
+    /// controller can write none, it cannot report a failed log, or its data was removed or its disk has failed.
     pub async fn until_failed(&self) -> Arc<str> {
         let timeout_ms = self.broker.config.current().log_dir_failure_timeout_ms;
         let timeout = Duration::from_millis(timeout_ms.unsigned_abs());
@@ -57,8 +58,8 @@ impl RunningBroker {
                 "the log of {partition} has failed, and the failure could not be reported to a controller within \
                  {timeout_ms} ms (log.dir.failure.timeout.ms): shutting down so that another broker can take over"
             ).into(),
-            error = until_data_is_gone(self.broker.replicas.logs()) => format!(
-                "the node's data was removed while it was running, so it shuts down: {error}"
+            error = until_data_is_gone(self.broker.replicas.logs(), self.membership.is_some()) => format!(
+                "the node's data was removed while it was running, or its disk has failed, so it shuts down: {error}"
             ).into(),
         }
     }
@@ -125,8 +126,21 @@ impl RunningBroker {
     }
 }
 
-/// Waits until the metadata log or all log directories are gone.
-async fn until_data_is_gone(logs: &Arc<LogManager>) -> StorageError {
+/// Checks the disk of one directory for ever. Each has a task of its own, so that one that hangs holds up no other.
+async fn watch_disk(logs: Arc<LogManager>, dir: usize, is_broker: bool) {
+    loop {
+        tokio::time::sleep(DATA_CHECK_INTERVAL).await;
+        let logs = Arc::clone(&logs);
+        if let Err(error) = task::spawn_blocking(move || logs.check_disk(dir, is_broker)).await {
+            tracing::error!(%error, "cannot check that a disk takes writes");
+        }
+    }
+}
+
+/// Waits until the metadata log or all log directories are gone, or their disks have failed.
+async fn until_data_is_gone(logs: &Arc<LogManager>, is_broker: bool) -> StorageError {
+    let watch = |dir| task::boxed(watch_disk(Arc::clone(logs), dir, is_broker));
+    let _watches = JoinSet::from_iter((0..logs.dir_count()).map(watch));
     loop {
         tokio::time::sleep(DATA_CHECK_INTERVAL).await;
         let logs = Arc::clone(logs);

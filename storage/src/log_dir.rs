@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use crate::checkpoint::{
     CLEANER_OFFSET_CHECKPOINT, CleanShutdownMark, OffsetCheckpoint, RECOVERY_POINT_CHECKPOINT,
-    REPLICATION_OFFSET_CHECKPOINT, open_log_starts,
+    REPLICATION_OFFSET_CHECKPOINT, SyncedSegments, open_log_starts,
 };
 use crate::errors::StorageError;
 use crate::journal::Journal;
@@ -94,6 +94,8 @@ pub(crate) struct LogDir {
     /// The first offset of each compacted partition that was not compacted yet.
     pub(crate) cleaner_offsets: OffsetCheckpoint,
     pub(crate) journal: Journal,
+    /// As the start found them.
+    pub(crate) synced_segments: SyncedSegments,
     /// How often a partition's directory was created or renamed.
     changes: AtomicU64,
     /// How many of the changes are on disk.
@@ -148,6 +150,7 @@ impl LogDir {
             high_watermarks: OffsetCheckpoint::open(path, REPLICATION_OFFSET_CHECKPOINT)?,
             cleaner_offsets: OffsetCheckpoint::open(path, CLEANER_OFFSET_CHECKPOINT)?,
             journal: Journal::open(path, clean_mark.is_some())?,
+            synced_segments: SyncedSegments::read(path),
             // A process that crashed may have left unsynced changes.
             changes: AtomicU64::new(u64::from(clean_mark.is_none())),
             synced_changes: AtomicU64::new(0),

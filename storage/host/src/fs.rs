@@ -154,6 +154,12 @@ pub fn birth(path: impl AsRef<Path>) -> io::Result<String> {
     host::with(|host| host.birth(path.as_ref()))
 }
 
+/// An id of a file's contents that lasts through a reboot. A copy has another, and so has the file after any write, or
+/// after a change of its owner or mode.
+pub fn change_id(path: impl AsRef<Path>) -> io::Result<String> {
+    host::with(|host| host.change_id(path.as_ref()))
+}
+
 /// The size of the file system that holds `path`.
 pub fn space(path: impl AsRef<Path>) -> io::Result<Space> {
     host::with(|host| host.space(path.as_ref()))

@@ -6,7 +6,7 @@ use std::io::{self, IoSlice, Read as _, Write as _};
 use std::marker::PhantomData;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::ops::Range;
-use std::os::unix::fs::{DirBuilderExt as _, FileExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use std::time::SystemTime;
@@ -193,6 +193,17 @@ pub trait Host: Send + Sync + 'static {
             .ok_or(io::ErrorKind::Unsupported)?
             .as_nanos()
             .to_string())
+    }
+
+    /// See [`crate::fs::change_id`].
+    fn change_id(&self, path: &Path) -> io::Result<String> {
+        let file = std::fs::metadata(path)?;
+        let (inode, len) = (file.ino(), file.len());
+        Ok(format!(
+            "{inode} {len} {}.{}",
+            file.ctime(),
+            file.ctime_nsec()
+        ))
     }
 
     /// The size of the file system that holds `path`.

@@ -9,6 +9,7 @@ mod meta_properties;
 mod offset_checkpoint;
 mod partition_metadata;
 mod seal;
+mod synced_segments;
 
 pub(crate) use clean_shutdown::CleanShutdownMark;
 pub(crate) use file::{Durability, read_text, write_atomically};
@@ -30,3 +31,4 @@ pub(crate) use partition_metadata::{
 };
 pub use seal::{check_seal, seal};
 pub(crate) use seal::{read_sealed, write_sealed};
+pub(crate) use synced_segments::SyncedSegments;

@@ -8,6 +8,7 @@
 //! rebuilds the indexes from the recovery point on. So the recovery point stays behind, and what the producers wait for
 //! has an offset of its own.
 
+use std::path::PathBuf;
 use std::sync::atomic::Ordering::SeqCst;
 
 use highwater_types::DiskState;
@@ -16,7 +17,7 @@ use super::Log;
 use crate::errors::StorageError;
 use crate::journal::Place;
 
-/// Where the part of a log ends that this process has made durable. The journal can go on from there.
+/// Where the part of a log ends that this node has made durable. The journal can go on from there.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct SyncedPlace {
     /// How often the place was forgotten. A sync counts only if that has not happened since it began.
@@ -128,6 +129,32 @@ impl Log {
             synced.place = place;
             self.synced_offset.fetch_max(end_offset, SeqCst);
         }
+    }
+
+    /// The file of the active segment of a log that was closed cleanly, if this node has synced that very file. A flush
+    /// skips what lies below the recovery point, although a copy may have that in the page cache only.
+    pub(crate) fn synced_active_segment(&self) -> Option<PathBuf> {
+        let (active, place) = (self.active_segment().ok()?, self.synced_place.lock().place);
+        let is_synced = self.recovery_point() > self.recovered_end_offset
+            || place.is_some_and(|place| place.segment_base_offset == active.base_offset());
+        is_synced.then(|| active.path())
+    }
+
+    /// Lets the first batch of a log that was just opened go into the journal, if an earlier run has synced its active
+    /// segment as it is now.
+    pub(super) fn resume_synced_place(&self) {
+        let (end_offset, log_dir) = (self.log_end_offset(), &self.location().log_dir);
+        let is_flushed = self.recovery_point() == end_offset && self.topic_id().is_some();
+        let active = (self.active_segment().ok())
+            .filter(|active| is_flushed && log_dir.synced_segments.contains(&active.path()));
+        let Some(active) = active else {
+            return;
+        };
+        // Readers report a damaged batch.
+        let last = active.use_briefly(|| active.last_before(end_offset));
+        let last = (last.ok().flatten()).filter(|last| last.next_offset() == end_offset);
+        let place = last.map(|last| Place::behind(&last, active.base_offset(), active.size()));
+        self.synced_place.lock().place = place.or((end_offset == 0).then_some(Place::FIRST));
     }
 
     /// Voids the syncs that are under way, and leaves the next one to the log's own segments. Call it before the files

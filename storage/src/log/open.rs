@@ -248,6 +248,7 @@ impl OpenLog {
         if let Err(error) = flushed.and(log.flush_recovered_if_due(now_ms)) {
             tracing::warn!(topic_partition = %log.topic_partition, %error, "cannot flush the recovered segments");
         }
+        log.resume_synced_place();
         Ok(log)
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::LogManager;
-use crate::checkpoint::CleanShutdownMark;
+use crate::checkpoint::{CleanShutdownMark, SyncedSegments};
 use crate::errors::StorageError;
 use crate::log::{Log, limit_truncated_files};
 use crate::mapped_file::recall_deleted;
@@ -127,6 +127,11 @@ impl LogManager {
             if let Err(error) = removed.and_then(|()| mark.write(path)) {
                 first_error.get_or_insert(error);
             }
+            let logs = self.logs_where(|log| log.lies_in(log_dir));
+            SyncedSegments::write(
+                path,
+                logs.iter().filter_map(|log| log.synced_active_segment()),
+            );
         }
         first_error.map_or(Ok(()), Err)
     }

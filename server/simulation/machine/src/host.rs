@@ -146,6 +146,11 @@ impl Host for Machine {
         self.disk.birth(path)
     }
 
+    fn change_id(&self, path: &Path) -> io::Result<String> {
+        let (birth, modified) = (self.disk.birth(path)?, self.disk.modified(path)?);
+        Ok(format!("{birth} {modified:?}"))
+    }
+
     fn space(&self, path: &Path) -> io::Result<Space> {
         self.disk.space(path)
     }

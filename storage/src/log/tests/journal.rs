@@ -418,3 +418,42 @@ fn a_log_that_cannot_be_opened_keeps_its_tails_and_holds_up_no_other() {
     assert_eq!(values(&log), [0, 1, 2, 3, 4]);
     assert_eq!(values(&create(&logs, 1, 1)), [0, 1]);
 }
+
+/// Runs `work` on the log, and stops cleanly.
+fn stop_after(root: &Path, work: impl FnOnce(&Arc<Log>)) {
+    let (logs, log) = start(root);
+    work(&log);
+    logs.close(1).unwrap();
+}
+
+#[test]
+fn the_first_batch_after_a_clean_stop_goes_into_the_journal_and_survives_a_power_cut() {
+    let root = tempfile::tempdir().unwrap();
+    stop_after(root.path(), |log| assert_eq!(write(log, 0..2), 1));
+    // Neither a run without writes nor its crash makes a difference.
+    stop_after(root.path(), |_| {});
+    crash_after(root.path(), |_, _| {});
+    crash_after(root.path(), |_, log| assert_eq!(write(log, 2..4), 2));
+    keep_batches(root.path(), 2);
+    assert_eq!(values(&start(root.path()).1), [0, 1, 2, 3]);
+}
+
+#[test]
+fn the_first_batch_in_a_copy_syncs_its_segment_however_often_the_copy_was_stopped_cleanly() {
+    let root = tempfile::tempdir().unwrap();
+    stop_after(root.path(), |log| assert_eq!(write(log, 0..2), 1));
+    let segment = root.path().join(format!("t-0/{:020}.log", 0));
+    let copy = root.path().join("copy");
+    highwater_host::testing::copy_as_backup(&segment, &copy).unwrap();
+    std::fs::rename(copy, segment).unwrap();
+    stop_after(root.path(), |_| {});
+    stop_after(root.path(), |log| assert_eq!(write(log, 2..4), 1));
+}
+
+#[test]
+fn the_first_batch_after_a_crash_syncs_a_segment_that_was_written_since_the_clean_stop() {
+    let root = tempfile::tempdir().unwrap();
+    stop_after(root.path(), |log| assert_eq!(write(log, 0..2), 1));
+    crash_after(root.path(), |_, log| append_all(log, 2));
+    stop_after(root.path(), |log| assert_eq!(write(log, 3..5), 1));
+}

@@ -103,6 +103,8 @@ pub(crate) struct LogDir {
     waiting: Mutex<Vec<Waiting>>,
     space: space::Space,
     syncs: Mutex<syncs::Syncs>,
+    /// Whether the last look at the syncs has found the disk slow, which appends ask without a lock.
+    pub(crate) is_slow: AtomicBool,
     /// Why the directory counts as gone, which it then does until a restart.
     loss: OnceLock<StorageError>,
     write_tests: Mutex<failure::WriteTests>,
@@ -157,6 +159,7 @@ impl LogDir {
             waiting: Mutex::new(Vec::new()),
             space: space::Space::new(),
             syncs: Mutex::default(),
+            is_slow: AtomicBool::new(false),
             loss: OnceLock::new(),
             write_tests: Mutex::default(),
             failure_listener: OnceLock::new(),

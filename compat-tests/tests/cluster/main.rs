@@ -47,6 +47,7 @@ mod schema_registry;
 mod share_consumer;
 mod share_elections;
 mod share_groups;
+mod slow_disks;
 mod support;
 mod tools;
 mod truncation;

@@ -1,5 +1,5 @@
 //! The second half of a produce: waiting until it is committed, or with `acks=1` until the leader
-//! has flushed it. Kafka calls this a delayed produce.
+//! has flushed it or its followers have a copy. Kafka calls this a delayed produce.
 
 use std::sync::Arc;
 
@@ -11,14 +11,27 @@ use super::offset_watch::Registration;
 use super::partition::role::Partition;
 use crate::state::commit::CommitStatus;
 
-/// Waits until the high watermark of a partition covers an append.
+/// What an append waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Until {
+    Committed,
+    /// Less than the commit, and at least one of these.
+    Kept {
+        /// The leader has flushed it, or needs no flush. For `acks=1` under `flush.messages`, and the retry of a batch
+        /// that was committed unsynced.
+        is_flushed: bool,
+        /// The in-sync followers have appended it. For `acks=1` at a leader that [may be replaced](Partition::may_be_replaced).
+        is_copied: bool,
+    },
+}
+
+/// Waits until an append may be acknowledged.
 #[derive(Debug)]
 pub struct CommitWait {
     partition: Arc<Partition>,
     led_since: LeaderEpoch,
     required_offset: i64,
-    /// Whether the wait is only for the leader's flush, not for the followers.
-    is_for_flush: bool,
+    until: Until,
     notify: Arc<Notify>,
     _registration: Registration,
 }
@@ -28,40 +41,29 @@ impl CommitWait {
     /// that began in epoch `led_since`.
     #[must_use]
     pub fn new(partition: Arc<Partition>, led_since: LeaderEpoch, required_offset: i64) -> Self {
-        Self::register(partition, led_since, required_offset, false)
+        Self::register(partition, led_since, required_offset, Until::Committed)
     }
 
-    /// Creates a wait that ends once the leader has flushed its log up to `required_offset`, or
-    /// needs no flush, without waiting for followers. For `acks=1` under `flush.messages`, and the
-    /// retry of a batch that was committed unsynced. It holds for the leadership that began in epoch `led_since`.
-    pub(super) fn for_flush(
+    /// Creates the wait and registers it with the watch that can end it.
+    pub(super) fn register(
         partition: Arc<Partition>,
         led_since: LeaderEpoch,
         required_offset: i64,
-    ) -> Self {
-        Self::register(partition, led_since, required_offset, true)
-    }
-
-    /// Creates the wait and registers it with the watch that can end it: the partition's flushes if
-    /// `is_for_flush`, otherwise its high watermark.
-    fn register(
-        partition: Arc<Partition>,
-        led_since: LeaderEpoch,
-        required_offset: i64,
-        is_for_flush: bool,
+        until: Until,
     ) -> Self {
         let notify = Arc::new(Notify::new());
-        let registration = if is_for_flush {
-            // Every flush may end the wait, also one that does not reach the append.
-            (partition.flush_watch).register(i64::MIN, Arc::clone(&notify))
-        } else {
-            (partition.high_watermark_watch()).register(required_offset, Arc::clone(&notify))
+        let registration = match until {
+            Until::Committed => {
+                (partition.high_watermark_watch()).register(required_offset, Arc::clone(&notify))
+            }
+            // Every flush or fetch may end the wait, also one that does not reach the append.
+            Until::Kept { .. } => (partition.flush_watch).register(i64::MIN, Arc::clone(&notify)),
         };
         Self {
             partition,
             led_since,
             required_offset,
-            is_for_flush,
+            until,
             notify,
             _registration: registration,
         }
@@ -98,15 +100,28 @@ impl CommitWait {
             // Read before the status: if the leadership still lasts afterwards, the log was not
             // truncated, and these offsets were those of this append.
             let is_unflushed = log.synced_offset() < self.required_offset && log.is_flush_owed();
+            let is_uncopied = matches!(
+                self.until,
+                Until::Kept {
+                    is_copied: true,
+                    ..
+                }
+            ) && !self.partition.is_copied(self.required_offset);
             let status = (self.partition).commit_status(self.led_since, self.required_offset)?;
             if is_unflushed && let Some(error) = self.partition.flush_error() {
                 return Err(error.into());
             }
-            let status = match status {
-                status if !self.is_for_flush => status,
-                _ if is_unflushed => CommitStatus::Waiting,
+            let status = match (self.until, status) {
+                (Until::Committed, status) => status,
+                (Until::Kept { is_flushed, .. }, _)
+                    if is_uncopied || (is_flushed && is_unflushed) =>
+                {
+                    CommitStatus::Waiting
+                }
                 // A sole replica acknowledges only what consumers can read already.
-                CommitStatus::Waiting if !self.partition.leads_followers() => CommitStatus::Waiting,
+                (_, CommitStatus::Waiting) if !self.partition.leads_followers() => {
+                    CommitStatus::Waiting
+                }
                 _ => CommitStatus::Committed,
             };
             match status {

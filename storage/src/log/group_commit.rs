@@ -61,6 +61,11 @@ impl Log {
         self.location().log_dir.note_backlog(bytes as u64);
     }
 
+    /// Whether the [state](Self::disk_state) of this log's disk is slow. Takes no lock.
+    pub fn is_disk_slow(&self) -> bool {
+        self.location().log_dir.is_slow.load(SeqCst)
+    }
+
     /// The state of this log's disk. Does not touch the disk.
     pub fn disk_state(&self) -> DiskState {
         self.location().log_dir.state()

@@ -1,5 +1,6 @@
 //! Times the syncs of a log directory for which somebody waits, and probes a disk that has none.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use highwater_host::clock::{self, Instant};
@@ -66,6 +67,7 @@ impl LogDir {
             && syncs.watch.has_all_samples()
             && !syncs.watch.wants_probe()
             && !std::mem::replace(&mut syncs.has_remarked, true);
+        self.is_slow.store(now.is_slow(), Relaxed);
         drop(syncs);
         let (log_dir, sync_ms) = (self.path.display(), now.typical.as_millis());
         match (before.is_slow(), now.is_slow()) {

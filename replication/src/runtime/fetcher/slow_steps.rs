@@ -9,7 +9,7 @@ use highwater_storage::LeaderEpoch;
 
 use super::answered::{Answered, SlowStep, append};
 use super::followed::topic_id_partition;
-use super::task::Fetcher;
+use super::task::{DISK_TURNS, Fetcher};
 use crate::runtime::leader_endpoint::{LeaderEndpointError, ReplicaOffset};
 use crate::runtime::partition::{FollowError, Partition};
 use crate::state::follower::{FollowerStep, LeaderError, LogEndStep, LogStartStep};
@@ -89,7 +89,13 @@ impl Fetcher {
         answered: &Answered,
         work: impl FnOnce(&Partition) -> Result<T, FollowError> + Send + 'static,
     ) -> Result<T, FollowError> {
-        let _turn = self.disk_turn.lock().await;
+        let turns = if answered.followed.partition.log().is_disk_slow() {
+            1
+        } else {
+            DISK_TURNS
+        };
+        // The semaphore is never closed.
+        let _turn = self.disk_turns.acquire_many(turns).await;
         let (all, followed) = (Arc::clone(&self.followed), Arc::clone(&answered.followed));
         // A partition that was added again, even in the same leader epoch, may have acknowledged records since.
         let done = task::spawn_blocking(move || {

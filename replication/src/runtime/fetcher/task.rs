@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::stream::{self, StreamExt};
 use highwater_host::{clock, task};
 use highwater_storage::{BrokerEpoch, BrokerId, StorageError};
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 
 use super::followed::{Followed, FollowedPartitions, Limits, THROTTLE_CHECK_MS};
 use super::session::FetchSession;
@@ -30,6 +30,7 @@ pub(crate) type StorageErrorHandler = Arc<dyn Fn(Arc<Partition>, StorageError) +
 
 /// The first pause after a fetch without an answer; it doubles up to `replica.fetch.backoff.ms`.
 const FIRST_BACKOFF: Duration = Duration::from_millis(50);
+pub(super) const DISK_TURNS: u32 = 16;
 
 /// One fetcher: a task that fetches a set of partitions from one leader, over one connection.
 pub(super) struct Fetcher {
@@ -41,9 +42,9 @@ pub(super) struct Fetcher {
     /// Takes the futures that run concurrently with the fetch loop, in the same task: for each
     /// partition its watch, and at most one slow step.
     beside: mpsc::UnboundedSender<BoxFuture<'static, ()>>,
-    /// Held by the slow step that works on its log, so that a fetcher takes one blocking thread for
-    /// them.
-    pub(super) disk_turn: tokio::sync::Mutex<()>,
+    /// A slow step that works on its log takes all of these, so that a fetcher has one blocking thread
+    /// for them. On a slow disk it takes one, or their syncs would add up to minutes.
+    pub(super) disk_turns: Semaphore,
     /// The bytes of records that unfinished slow steps hold.
     pub(super) kept_bytes: tokio::sync::watch::Sender<usize>,
 }
@@ -75,7 +76,7 @@ impl Fetcher {
             followed,
             on_storage_error,
             beside,
-            disk_turn: tokio::sync::Mutex::default(),
+            disk_turns: Semaphore::new(DISK_TURNS as usize),
             kept_bytes: tokio::sync::watch::Sender::new(0),
         });
         let begun = stream::poll_fn(|cx| begun.poll_recv(cx));

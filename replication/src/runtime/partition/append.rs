@@ -10,7 +10,7 @@ use highwater_storage::{AppendError, AppendInfo, AppendOrigin, Durability, Leade
 
 use super::role::Partition;
 use super::view::RoleView;
-use crate::runtime::commit_wait::CommitWait;
+use crate::runtime::commit_wait::{CommitWait, Until};
 use crate::runtime::error::PartitionError;
 use crate::state::commit::{Acks, CommitStatus, commit_status};
 use crate::state::conditional::Condition;
@@ -308,25 +308,22 @@ impl Partition {
     }
 
     /// Builds the result of an append, with what its producer still has to wait for: the commit,
-    /// the leader's flush, or nothing.
+    /// the leader's flush, the followers' copies, or nothing.
     fn appended(self: &Arc<Self>, info: AppendInfo, acks: Acks, progress: Progress) -> Appended {
         let (led_since, required_offset) = (progress.led_since, info.last_offset + 1);
-        let is_flush_awaited = info.is_flush_due || progress.is_held_back_alone;
-        let commit = if acks == Acks::All && progress.high_watermark < required_offset {
-            Some(CommitWait::new(
-                Arc::clone(self),
-                led_since,
-                required_offset,
-            ))
-        } else if is_flush_awaited && acks != Acks::None {
-            Some(CommitWait::for_flush(
-                Arc::clone(self),
-                led_since,
-                required_offset,
-            ))
+        let is_flushed = info.is_flush_due || progress.is_held_back_alone;
+        let is_copied = acks == Acks::Leader && self.may_be_replaced();
+        let until = if acks == Acks::All && progress.high_watermark < required_offset {
+            Some(Until::Committed)
         } else {
-            None
+            let waits = acks != Acks::None && (is_flushed || is_copied);
+            waits.then_some(Until::Kept {
+                is_flushed,
+                is_copied,
+            })
         };
+        let commit =
+            until.map(|it| CommitWait::register(Arc::clone(self), led_since, required_offset, it));
         Appended { info, commit }
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use highwater_host::aside;
 use highwater_storage::{AppendError, BrokerId, DiskState, StorageError};
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -99,15 +100,35 @@ impl Partition {
     /// Whether `follower` belongs outside this leader's ISR for its slow disk. A replica that is being added does not,
     /// since its reassignment would never end.
     pub(super) fn is_too_slow(&self, follower: BrokerId) -> bool {
-        if !self.context.follower_disks.worst().is_slow() {
-            return false;
-        }
-        let (disk, view) = (self.disk_on(follower), self.view.load());
-        disk.is_slow() && !view.uncounted.contains(&follower) && {
-            let others = view.isr.iter().filter(|id| **id != follower);
+        self.context.follower_disks.worst().is_slow()
+            && !self.view.load().uncounted.contains(&follower)
+            && self.belongs_outside(follower)
+    }
+
+    /// Whether the controller may replace this leader for its slow disk at any moment. That disk also delays the news, so
+    /// for seconds the leader would acknowledge records with `acks=1` that its successor lacks.
+    pub(super) fn may_be_replaced(&self) -> bool {
+        self.log.is_disk_slow() && self.belongs_outside(self.context.local_broker())
+    }
+
+    fn belongs_outside(&self, broker: BrokerId) -> bool {
+        let (disk, view) = (self.disk_on(broker), self.view.load());
+        disk.is_slow() && {
+            let others = view.isr.iter().filter(|id| **id != broker);
             let others = Vec::from_iter(others.map(|id| self.disk_on(*id)));
             is_kept_out(disk, &others, view.min_isr().unwrap_or(usize::MAX))
         }
+    }
+
+    /// Whether this broker leads, and each in-sync follower has appended the records below `offset`, synced or not.
+    pub(in crate::runtime) fn is_copied(&self, offset: i64) -> bool {
+        let role = aside::lock(&self.role);
+        role.replica.as_leader().is_some_and(|leader| {
+            let mut followers = leader.followers().iter();
+            followers.all(|(id, it)| {
+                it.log_end_offset >= offset || !leader.isr().committed().contains(id)
+            })
+        })
     }
 
     /// Has the fetch sessions look at this partition again if a follower is outside its ISR. They skip it while that

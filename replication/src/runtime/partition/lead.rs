@@ -200,6 +200,10 @@ impl Partition {
         if let Some(low_watermark) = low_watermark {
             self.low_watermark_watch.advance(low_watermark);
         }
+        // For the appends that wait until they are copied.
+        if self.flush_watch.waiting() > 0 {
+            self.flush_watch.wake_all();
+        }
         self.finish(deferred);
         Ok(())
     }

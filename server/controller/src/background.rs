@@ -53,8 +53,8 @@ const MAX_ELECTIONS: usize = 1000;
 /// How often replicas on full and slow disks are looked for, while there is such a disk.
 const AILING_DISK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// So long after a disk is fast again, its replicas have rejoined the ISRs and can lead.
-const REJOIN_MS: i64 = 5000;
+/// For so long after the last slow disk is fast again, its replicas get their leaderships back as they rejoin the ISRs.
+const RETURN_MS: i64 = 30_000;
 
 /// Expired tokens that one pass removes, as in Kafka.
 const MAX_SWEPT_TOKENS: usize = 1000;
@@ -287,21 +287,25 @@ impl Work {
         };
         loop {
             self.sessions.until_disk_ails().await;
-            let mut return_ms = None;
-            while let Some(worst) = worst_disk()
-                && (worst.is_full() || worst.is_slow() || return_ms.is_some())
-            {
+            let mut return_until_ms = i64::MIN;
+            while let Some(worst) = worst_disk() {
                 let now_ms = self.sessions.now_ms();
-                let pass = Pass::AilingDisks { now_ms };
-                let has_changed = (self.clone())
-                    .run_elections("away from full and slow disks", pass)
+                let ails = worst.is_full() || worst.is_slow();
+                if ails {
+                    let pass = Pass::AilingDisks { now_ms };
+                    (self
+                        .clone()
+                        .run_elections("away from full and slow disks", pass))
                     .await;
-                if worst.is_slow() && (has_changed || return_ms.is_some()) {
-                    return_ms = Some(now_ms + REJOIN_MS);
-                } else if return_ms.take_if(|ms| *ms <= now_ms).is_some()
+                }
+                if worst.is_slow() {
+                    return_until_ms = now_ms + RETURN_MS;
+                } else if now_ms < return_until_ms
                     && self.config.current().auto_leader_rebalance_enable
                 {
                     (self.clone().run_elections("preferred", Pass::Preferred)).await;
+                } else if !ails {
+                    break;
                 }
                 tokio::time::sleep(AILING_DISK_INTERVAL).await;
             }
@@ -438,10 +442,8 @@ impl Work {
     }
 
     /// Elects partition leaders by `pass`, at most `MAX_ELECTIONS` in each commit, until none are left, a commit
-    /// fails, or this node is no longer the active controller. `kind` names the elections in the log. Returns whether
-    /// any partition has changed.
-    async fn run_elections(self, kind: &'static str, pass: Pass) -> bool {
-        let mut has_changed = false;
+    /// fails, or this node is no longer the active controller. `kind` names the elections in the log.
+    async fn run_elections(self, kind: &'static str, pass: Pass) {
         while self.controller.is_active() {
             let inputs = self.election_inputs();
             let elected = self.controller.commit(move |image, _| {
@@ -453,21 +455,16 @@ impl Work {
                 }
             });
             match elected.await {
-                Ok((0, _)) => break,
+                Ok((0, _)) => return,
                 Ok((elected, may_be_more)) => {
                     tracing::info!(kind, elected, "elected partition leaders");
-                    has_changed = true;
                     if !may_be_more {
-                        break;
+                        return;
                     }
                 }
-                Err(error) => {
-                    log_failure(kind, &error);
-                    break;
-                }
+                Err(error) => return log_failure(kind, &error),
             }
         }
-        has_changed
     }
 
     /// Removes expired delegation tokens, in passes, until none are left.
@@ -500,7 +497,7 @@ impl Work {
 }
 
 /// Runs `work` every `interval`; a run that takes longer delays the next.
-async fn every<W: Future>(interval: Duration, work: impl Fn() -> W) {
+async fn every<W: Future<Output = ()>>(interval: Duration, work: impl Fn() -> W) {
     let mut ticks = interval_at(clock::now() + interval, interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

@@ -158,6 +158,7 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
     bind_to_own_name(machines[1])
     upgrade(machines[:3])
     install([four], binary, cluster_id)
+    one.run(*commands("Sync time"))
     one.run(*commands("Add a broker"))
     assert any(1 not in isr for isr in in_sync(CLIENT, "orders"))
     numbers = {message.key() for message in read(CLIENT, "numbers")}

@@ -75,6 +75,14 @@ groups:
           summary: "{{ $labels.log_dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left."
           runbook: docs/operations.md#move-a-replica-to-another-disk
 
+      - alert: LogDirectorySlow
+        expr: highwater_log_dir_typical_sync_seconds and highwater_log_dir_slow == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A sync of {{ $labels.log_dir }} on {{ $labels.instance }} takes {{ $value | humanizeDuration }}. Check that disk, and drain the broker if the others are fast."
+          runbook: docs/monitoring.md#disks
+
       # For every budget. Those of requests fill and empty with the load, and fire only if they stay full.
       - alert: MemoryAlmostFull
         expr: highwater_memory_used_bytes / highwater_memory_limit_bytes > 0.75

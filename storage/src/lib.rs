@@ -94,6 +94,7 @@ pub use log::{
     TimestampedOffset,
 };
 pub use log_config::{ConfigError, LogConfig, TOPIC_CONFIG_KEYS};
+pub use log_dir::SyncHistogram;
 pub use log_manager::{LogManager, LogManagerSettings, MetaProperties, UnusableLogDir};
 pub use producer_state::{TxnCheck, VerificationGuard};
 pub use types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicPartition};

@@ -2,6 +2,7 @@
 
 mod failure;
 mod space;
+mod sync_histogram;
 mod syncs;
 
 use std::fmt;
@@ -14,6 +15,7 @@ use highwater_host::disk_calls::DiskCalls;
 use highwater_host::{fs, system};
 use parking_lot::Mutex;
 
+pub use self::sync_histogram::SyncHistogram;
 use crate::checkpoint::{
     CLEANER_OFFSET_CHECKPOINT, CleanShutdownMark, OffsetCheckpoint, RECOVERY_POINT_CHECKPOINT,
     REPLICATION_OFFSET_CHECKPOINT, SyncedSegments, open_log_starts,

@@ -9,4 +9,5 @@ mod misconfigured;
 mod quiet;
 mod replicas;
 mod site;
+mod slow_disks;
 mod support;

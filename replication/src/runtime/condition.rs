@@ -1,6 +1,7 @@
 //! Where a replica is and what holds it back, for an operator. Reading it waits for no disk.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use highwater_storage::BrokerId;
 use highwater_storage::log::DamagedBatches;
@@ -11,6 +12,8 @@ pub enum Obstacle {
     /// In this log directory.
     NoSpace(PathBuf),
     DiskHangs(PathBuf),
+    /// With the time of a sync.
+    SlowDisk(PathBuf, Duration),
     LogFailed(String),
     /// The log could not be opened.
     LogUnavailable(String),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use highwater_host::clock::{self, Instant};
 use highwater_types::disk::{SyncTime, SyncWatch};
 
-use super::LogDir;
+use super::{LogDir, SyncHistogram};
 
 const PROBE_FILE: &str = ".probe";
 /// One page, like the smallest round of the journal.
@@ -17,6 +17,7 @@ const NOTICEABLE: Duration = Duration::from_millis(5);
 #[derive(Debug, Default)]
 pub(super) struct Syncs {
     watch: SyncWatch,
+    histogram: SyncHistogram,
     /// When each running sync began, the oldest first.
     running: Vec<Instant>,
     has_remarked: bool,
@@ -39,6 +40,11 @@ impl LogDir {
             syncs.running.remove(index);
         }
         syncs.watch.on_sync(time);
+        syncs.histogram.add(time);
+    }
+
+    pub(crate) fn sync_histogram(&self) -> SyncHistogram {
+        self.syncs.lock().histogram
     }
 
     /// See [`SyncWatch::on_backlog`].

@@ -6,6 +6,7 @@ use std::time::Duration;
 use highwater_types::DiskState;
 
 use super::LogManager;
+use crate::SyncHistogram;
 
 impl LogManager {
     /// Measures the free space of each directory. In one that is full, it removes the files that wait for that, and
@@ -44,6 +45,12 @@ impl LogManager {
             let (total_bytes, usable_bytes) = log_dir.measured_space()?;
             Some((log_dir.path(), total_bytes, usable_bytes))
         })
+    }
+
+    /// Each of `log.dirs` with the times of its syncs. Does not touch the disk.
+    pub fn sync_histograms(&self) -> impl Iterator<Item = (&Path, SyncHistogram)> {
+        let dirs = self.data_dirs().iter();
+        dirs.map(|log_dir| (log_dir.path(), log_dir.sync_histogram()))
     }
 
     /// Each of `log.dirs` with the state of its disk. Does not touch the disk.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use compat_tests::cluster::{ClusterOptions, SmallDisk, for_highwater_cluster};
 use compat_tests::raw::{Acknowledgement, Batch, code};
@@ -108,6 +109,7 @@ fn the_dashboard_has_data_and_each_alert_fires() {
     let disk = may_mount.then(|| SmallDisk::mount(&small, 64).unwrap());
     let log_dirs = [&first, &second, &small.join("logs")].map(|dir| dir.display().to_string());
     let options = ClusterOptions::new()
+        .with_sync_delays()
         .set_on(3, "log.dirs", log_dirs.join(","))
         .set_on(1, "producer.state.max.bytes", 8000)
         .set_on(1, "schema.registry.listeners", "127.0.0.1:0")
@@ -134,6 +136,26 @@ fn the_dashboard_has_data_and_each_alert_fires() {
         assert_eq!(lag[0]["metric"]["consumergroup"], GROUP);
         // The disk of this machine may be nearly full.
         prometheus.wait_for(r#"absent(ALERTS{alertname!="LogDirectoryAlmostFull"})"#);
+
+        cluster.delay_syncs(2, Duration::from_millis(300)).unwrap();
+        cluster.create_topic("slow", &[&[2]], &[("min.insync.replicas", "1")]);
+        produce_all(&mut cluster.connect(2).unwrap(), "slow", "waits");
+        unseen.fires("LogDirectorySlow", &on(2));
+        let syncs = |bound| {
+            format!(
+                r#"highwater_log_dir_sync_seconds_bucket{{{}, le="{bound}"}}"#,
+                on(2)
+            )
+        };
+        prometheus.wait_for(&format!(
+            "{} > ignoring (le) {}",
+            syncs("+Inf"),
+            syncs("0.25")
+        ));
+        cluster.delay_syncs(2, Duration::ZERO).unwrap();
+        prometheus.wait_for("max(highwater_log_dir_slow) == 0");
+        cluster.wait_for_leader_and_isr("orders", 0, 1, &[1, 2, 3]);
+        cluster.wait_for_leader_and_isr("risky", 0, 3, &[2, 3]);
 
         // Each counts 400 bytes.
         for id in 0..16 {
@@ -220,6 +242,7 @@ fn the_dashboard_has_data_and_each_alert_fires() {
                 "LogDirectoryAlmostFull",
                 &format!("log_dir={:?}", log_dirs[2]),
             );
+            prometheus.wait_for("sum(highwater_log_dir_full) == 1");
         } else {
             compat_tests::report_skipped(
                 "LogDirectoryAlmostFull: only root may mount a small disk",

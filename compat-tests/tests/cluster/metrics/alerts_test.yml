@@ -115,6 +115,28 @@ tests:
         eval_time: 29h
         exp_samples: []
 
+  - name: a disk that stays slow is told with its time, and a short spell is not
+    interval: 15s
+    input_series:
+      - series: 'highwater_log_dir_slow{job="highwater", instance="a", log_dir="/data"}'
+        values: 0 1x19 0x20
+      - series: 'highwater_log_dir_typical_sync_seconds{job="highwater", instance="a", log_dir="/data"}'
+        values: 0.001 6x19 0.001x20
+      - series: 'highwater_log_dir_slow{job="highwater", instance="b", log_dir="/data"}'
+        values: 0x12 1x2 0x25
+      - series: 'highwater_log_dir_typical_sync_seconds{job="highwater", instance="b", log_dir="/data"}'
+        values: 0.001x12 2x2 0.001x25
+    alert_rule_test:
+      - alertname: LogDirectorySlow
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: highwater, instance: a, log_dir: /data, severity: warning}
+            exp_annotations:
+              summary: A sync of /data on a takes 6s. Check that disk, and drain the broker if the others are fast.
+              runbook: docs/monitoring.md#disks
+      - alertname: LogDirectorySlow
+        eval_time: 6m
+
   - name: a certificate is told in its last 30 days, and after its end
     interval: 1m
     input_series:

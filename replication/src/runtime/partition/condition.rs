@@ -32,8 +32,12 @@ impl Partition {
         } else if let Some(damage) = log.damage().into_iter().next() {
             Some(Obstacle::Damaged(damage))
         } else {
+            let syncs = log.disk_state().syncs;
             of_fetcher(is_in_sync)
                 .or_else(|| log.compaction_failure().map(Obstacle::CompactionFails))
+                .or_else(|| {
+                    (syncs.is_slow()).then(|| Obstacle::SlowDisk(log.log_dir(), syncs.typical))
+                })
         };
         let (is_throttled, throttle) = if view.is_leader() {
             (&self.is_leader_throttled, self.context.leader_throttle())

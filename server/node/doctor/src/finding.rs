@@ -67,12 +67,14 @@ pub enum Cause {
     NoKey,
     BadTimestamp,
     TooFewReplicas,
+    SlowDisk,
     ReplicaCannotAppend,
     ReplicaDamaged,
     CompactionFails,
     ReplicaBehind,
     BrokerAway,
     DiskAlmostFull,
+    /// Syncs that are noticeable, but not those of a [slow disk](Self::SlowDisk).
     SlowSyncs,
     CertificateExpiry,
     MissingListener,
@@ -115,7 +117,8 @@ impl Cause {
     pub fn is_wear(self) -> bool {
         matches!(
             self,
-            Self::ReplicaCannotAppend
+            Self::SlowDisk
+                | Self::ReplicaCannotAppend
                 | Self::ReplicaDamaged
                 | Self::CompactionFails
                 | Self::ReplicaBehind
@@ -135,6 +138,7 @@ impl Cause {
             Self::NoKey => "Records for a compacted topic have no key",
             Self::BadTimestamp => "Records have a bad timestamp",
             Self::TooFewReplicas => "Too few replicas are in sync",
+            Self::SlowDisk => "A disk is slow",
             Self::ReplicaCannotAppend => "A replica cannot append",
             Self::ReplicaDamaged => "A replica has damaged batches",
             Self::CompactionFails => "A replica cannot be compacted",

@@ -25,6 +25,7 @@ mod outages;
 mod replicas;
 mod rules;
 mod scope;
+mod slow_disks;
 mod stored;
 mod times;
 mod words;
@@ -100,6 +101,7 @@ fn apply_rules(reports: &[Report]) -> Vec<Finding> {
     findings.extend(rules::findings(&cluster));
     findings.extend(outages::findings(&cluster, &findings));
     findings.extend(nodes::findings(reports));
+    findings.extend(slow_disks::finding(&cluster));
     for finding in &mut findings {
         for text in [&mut finding.who, &mut finding.observed, &mut finding.change] {
             *text = printable(text).into_owned();

@@ -1,5 +1,5 @@
 //! What will stop a broker unless somebody acts: a certificate that ends, and a disk that fills. Only what has
-//! happened is a problem. A disk that syncs slowly gets a remark too, and so does a listener that only some brokers have.
+//! happened is a problem. A listener that only some brokers have gets a remark too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,6 @@ pub(crate) fn findings(reports: &[Report]) -> impl Iterator<Item = Finding> {
         certificates(reports, true),
         certificates(reports, false),
         disks(reports),
-        slow_syncs(reports),
     ]
     .into_iter()
     .flatten()
@@ -119,26 +118,5 @@ fn disks(reports: &[Report]) -> Option<Finding> {
         who,
         sentences,
     );
-    Some(finding.with(Severity::Fact))
-}
-
-fn slow_syncs(reports: &[Report]) -> Option<Finding> {
-    let all = reports.iter().flat_map(|report| {
-        let disks = report.replicas.iter().flat_map(|replicas| &replicas.disks);
-        disks.filter_map(|disk| {
-            let (directory, broker, ms) = (&disk.directory, report.broker, disk.slow_sync_ms?);
-            Some(format!("{directory} on broker {broker} ({ms} ms)"))
-        })
-    });
-    let slow = Some(listed(all)).filter(|slow| !slow.is_empty())?;
-    // A remark has no remedy of its own.
-    let text = format!(
-        "Each write with acks=all waits for a slow sync in {slow}. If a power cut may lose acknowledged records, \
-         log.flush.acks.all=false ends the wait."
-    );
-    let sentences = vec![(Part::Subject, text)];
-    let who = "all producers".to_owned();
-    let (symptom, about) = (Symptom::WritesFail, About::default());
-    let finding = Finding::of_parts(symptom, Cause::SlowSyncs, about, who, sentences);
     Some(finding.with(Severity::Fact))
 }

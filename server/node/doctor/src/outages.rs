@@ -15,7 +15,7 @@ use crate::finding::Part;
 use crate::replicas::advice::{self, Sentences};
 use crate::replicas::{PartitionReplicas, ReplicaRole, wear};
 use crate::words::{brokers, counted, listed};
-use crate::{Cause, Finding, MAX_ALIKE, Severity, Symptom};
+use crate::{Cause, Finding, MAX_ALIKE, Severity, Symptom, slow_disks};
 
 /// The outages of topics by the newest metadata that any broker has.
 pub(crate) fn of_topics(reports: &[Report]) -> &[TopicOutage] {
@@ -142,19 +142,20 @@ fn affected(reports: &[Report], outage: &TopicOutage) -> String {
     }
 }
 
-/// Whether another finding names the cause of a lasting `error`: an outage, or a topic that cannot be created.
+/// Whether another finding names the cause of a lasting `error`: an outage, a slow disk, or a topic that cannot be created.
 pub(crate) fn explain(reports: &[Report], event: &Event, error: ResponseError) -> bool {
     let noticed = of_topics(reports)
         .iter()
         .filter(|outage| outage.trouble != Trouble::UnderReplicated);
     let uncreatable = reports.iter().flat_map(|report| report.uncreatable.keys());
     let mut topics = noticed.map(|outage| &outage.topic).chain(uncreatable);
-    error.is_retriable()
-        && topics.any(|topic| {
-            event.about.topic.as_ref() == Some(topic)
-                || (error == ResponseError::CoordinatorNotAvailable
-                    && coordinated_by(topic).is_some())
-        })
+    slow_disks::explain(reports, error)
+        || error.is_retriable()
+            && topics.any(|topic| {
+                event.about.topic.as_ref() == Some(topic)
+                    || (error == ResponseError::CoordinatorNotAvailable
+                        && coordinated_by(topic).is_some())
+            })
 }
 
 /// Why the partitions of `topic` have this `trouble`, and what to change.

@@ -48,8 +48,8 @@ impl Scope {
         }
         if finding.cause.is_outage() {
             match finding.about.topic.as_deref() {
-                _ if finding.cause.is_wear() => {}
                 None => return true,
+                _ if finding.cause.is_wear() => {}
                 Some(GROUP_METADATA_TOPIC) if self.group.is_some() => {
                     return outages::of_topics(reports).iter().any(|outage| {
                         outage.group == self.group

@@ -13,10 +13,13 @@ use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_rules::TopicRules;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage};
 use highwater_replication::runtime::condition::{Condition, Obstacle};
-use highwater_storage::BrokerId;
 use highwater_storage::log::{Copies, DamagedBatches};
+use highwater_storage::{BrokerId, LogManager};
 
 use crate::node::Broker;
+
+/// Longer syncs are worth a remark.
+const NOTICEABLE_SYNC_MS: u64 = 5;
 
 /// The partitions that a report lists of a selection, and without one.
 const MAX_SELECTED: usize = 50_000;
@@ -114,15 +117,6 @@ pub(super) fn report(broker: &Broker, selection: Option<&Selection>) -> Replicas
     }
     let now_ms = broker.replicas.context().now_ms();
     let away_ms = |id| (id, broker.replica_watch.lock().away_ms(id, now_ms));
-    let logs = broker.replicas.logs();
-    let disks = logs.spaces().map(|(path, total_bytes, usable_bytes)| Disk {
-        directory: path.display().to_string(),
-        total_bytes,
-        usable_bytes,
-        slow_sync_ms: (logs.disk_states().find(|(other, _)| *other == path))
-            .map(|(_, state)| state.syncs.typical.as_millis() as u64)
-            .filter(|ms| *ms > 5),
-    });
     Replicas {
         metadata_offset: image.offset(),
         topics: (topics
@@ -131,9 +125,25 @@ pub(super) fn report(broker: &Broker, selection: Option<&Selection>) -> Replicas
         .collect(),
         is_partial: found > room,
         away_ms: away(&image).into_iter().map(away_ms).collect(),
-        disks: disks.collect(),
+        disks: disks(broker.replicas.logs()),
         given_up: None,
     }
+}
+
+fn disks(logs: &LogManager) -> Vec<Disk> {
+    let disks = logs.disk_states().map(|(path, state)| {
+        let space = logs.spaces().find(|(other, ..)| *other == path);
+        let (_, total_bytes, usable_bytes) = space.unwrap_or((path, 0, 0));
+        let ms = u64::try_from(state.syncs.typical.as_millis()).unwrap_or(u64::MAX);
+        Disk {
+            directory: path.display().to_string(),
+            total_bytes,
+            usable_bytes,
+            slow_sync_ms: Some(ms).filter(|ms| *ms > NOTICEABLE_SYNC_MS),
+            is_slow: state.is_slow(),
+        }
+    });
+    disks.collect()
 }
 
 /// Gives up the damaged batches at `place`, if this broker has any there. Waits for the disk.
@@ -219,6 +229,13 @@ fn hindrance(obstacle: Obstacle) -> Hindrance {
     let (kind, detail) = match obstacle {
         Obstacle::NoSpace(path) => (HindranceKind::NoSpace, path.display().to_string()),
         Obstacle::DiskHangs(path) => (HindranceKind::DiskHangs, path.display().to_string()),
+        Obstacle::SlowDisk(path, time) => {
+            let (path, ms) = (path.display(), time.as_millis());
+            (
+                HindranceKind::SlowDisk,
+                format!("a sync in {path} takes {ms} ms"),
+            )
+        }
         Obstacle::LogFailed(error) => (HindranceKind::LogFailed, error),
         Obstacle::LogUnavailable(error) => (HindranceKind::LogUnavailable, error),
         Obstacle::AppendFails(error) => (HindranceKind::AppendFails, error),

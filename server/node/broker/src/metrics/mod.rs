@@ -8,6 +8,7 @@ mod broker;
 mod cluster;
 mod confluent;
 mod connections;
+mod disks;
 mod families;
 mod groups;
 mod lag;
@@ -152,6 +153,7 @@ impl Collector for Scrape {
         let is_broker = broker.config.current().quorum.roles.broker;
         if is_broker {
             broker::encode_state(families, broker)?;
+            disks::encode(families, broker.replicas.logs())?;
         }
         // Until then its partitions are not all there, and their recovery may hold locks for long.
         if is_broker && broker.stage() >= Stage::CreatingTopics {

@@ -88,6 +88,7 @@ fn outline(mut finding: Finding) -> Option<Finding> {
             | NoKey
             | BadTimestamp
             | TooFewReplicas
+            | SlowDisk
             | ReplicaCannotAppend
             | ReplicaDamaged
             | CompactionFails

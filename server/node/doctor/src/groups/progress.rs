@@ -10,10 +10,16 @@ use crate::lag::{Lag, Rates, Stall, Status};
 use crate::stored::explanation;
 use crate::times::{LASTING_MS, SETTLE_MS};
 use crate::words::{counted, partition_name};
-use crate::{Finding, Severity};
+use crate::{Finding, Severity, slow_disks};
 
 pub(super) fn finding(cluster: &Cluster<'_>, lag: &Lag<'_>) -> Option<Finding> {
     match lag.status {
+        // The member may only be waiting for its commit.
+        Status::Stalled(Stall::DoesNotCommit | Stall::DoesNotFetch) | Status::FallingBehind(_)
+            if slow_disks::delays_commits(cluster) =>
+        {
+            None
+        }
         Status::Stalled(stall) => Some(stalled(cluster, lag, stall)),
         Status::FallingBehind(rates) => Some(falling_behind(lag, rates)),
         Status::CaughtUp | Status::Behind | Status::NoMembers => one_short(cluster, lag),

@@ -92,7 +92,7 @@ fn remedy(
         Some(NoSpace) => format!(
             "Free disk space on {these}: delete a topic or records, lower a retention, or enlarge the disk."
         ),
-        Some(DiskHangs) => format!("Check the disks of {these}."),
+        Some(DiskHangs | SlowDisk) => format!("Check the disks of {these}."),
         Some(LogFailed) => format!(
             "Mend the disks, and restart {these}, one at a time: a log that has failed stays offline until then."
         ),

@@ -96,6 +96,8 @@ pub enum ReplicaReason {
     Fenced,
     NoSpace,
     DiskHangs,
+    /// The syncs of its disk take over 100 ms.
+    SlowDisk,
     /// Its log is offline until a restart.
     LogFailed,
     /// Its log is missing, or cannot be opened.
@@ -118,7 +120,7 @@ impl ReplicaStatus {
 }
 
 /// `reports`, and those of fenced brokers that they carry.
-fn with_fenced(reports: &[Report]) -> impl Iterator<Item = &Report> {
+pub(crate) fn with_fenced(reports: &[Report]) -> impl Iterator<Item = &Report> {
     reports
         .iter()
         .chain(reports.iter().flat_map(|report| &report.fenced))
@@ -323,6 +325,7 @@ fn hindered(Hindrance { kind, detail }: &Hindrance) -> (ReplicaReason, String) {
     let (reason, words, joint) = match kind {
         HindranceKind::NoSpace => (ReplicaReason::NoSpace, "no space left", " in "),
         HindranceKind::DiskHangs => (ReplicaReason::DiskHangs, "its disk hangs", " in "),
+        HindranceKind::SlowDisk => (ReplicaReason::SlowDisk, "its disk is slow", ": "),
         HindranceKind::LogFailed => (ReplicaReason::LogFailed, "its log has failed", ": "),
         HindranceKind::LogUnavailable => (ReplicaReason::LogUnavailable, "it has no log", ": "),
         HindranceKind::AppendFails => (ReplicaReason::AppendFails, "it cannot append", ": "),

@@ -1,6 +1,8 @@
-use highwater_diagnosis::Certificate;
 use highwater_diagnosis::outages::{Outages, TopicOutage, Trouble};
 use highwater_diagnosis::replicas::{Disk, Replicas};
+use highwater_diagnosis::{About, Certificate, Event, What};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::ApiKey;
 
 use super::*;
 use crate::{Cause, Finding, Scope, by_cause, examine};
@@ -251,7 +253,7 @@ fn only_what_has_happened_to_a_node_is_a_problem() {
             directory: "/data".into(),
             total_bytes: 1000,
             usable_bytes,
-            slow_sync_ms: None,
+            ..Disk::default()
         });
         let examination = examine(&reports, &Scope::default());
         let text = String::from_iter(examination.remarks.iter().map(Finding::sentence));
@@ -266,19 +268,110 @@ fn only_what_has_happened_to_a_node_is_a_problem() {
     assert_eq!(examined(-1, 100), (1, false, false));
 }
 
+impl World {
+    /// The reports if the syncs of the brokers take these times.
+    fn with_syncs(mut self, times_ms: [u64; 3]) -> Vec<Report> {
+        for (broker, ms) in (1..).zip(times_ms) {
+            if ms > 100 && self.own.contains_key(&broker) {
+                self.hinder(broker, HindranceKind::SlowDisk);
+            }
+        }
+        let mut reports = self.reports();
+        for (report, ms) in reports.iter_mut().zip(times_ms) {
+            report.replicas.as_mut().unwrap().disks.push(Disk {
+                directory: "/data".into(),
+                slow_sync_ms: Some(ms).filter(|ms| *ms > 5),
+                is_slow: ms > 100,
+                ..Disk::default()
+            });
+        }
+        reports
+    }
+}
+
+/// The causes of the findings, and all that is said.
+fn told(reports: &[Report]) -> (Vec<Cause>, String) {
+    let examination = examine(reports, &Scope::default());
+    let all = examination.findings.iter().chain(&examination.remarks);
+    let causes = examination.findings.iter().map(|it| it.cause);
+    (causes.collect(), all.map(Finding::sentence).collect())
+}
+
 #[test]
-fn a_disk_that_syncs_slowly_gets_a_remark_with_the_setting() {
-    let mut reports = World::new().reports();
-    reports[1].replicas.as_mut().unwrap().disks.push(Disk {
-        directory: "/data".into(),
-        slow_sync_ms: Some(20),
-        ..Disk::default()
-    });
-    let examination = examine(&reports, &Scope::default());
-    let text = String::from_iter(examination.remarks.iter().map(Finding::sentence));
-    assert_eq!(examination.findings.len(), 0);
+fn syncs_are_given_up_only_if_no_disk_is_fast_and_a_broker_is_drained_only_for_a_faster_one() {
+    for (times_ms, is_problem, drained, gives_up_syncs) in [
+        ([1, 1, 1], false, None, false),
+        ([1, 1, 20], false, None, false),
+        ([20, 20, 20], false, None, true),
+        ([1, 1, 6000], true, Some("3"), false),
+        ([20, 20, 500], true, Some("3"), false),
+        ([1, 500, 500], true, Some("2,3"), false),
+        ([150, 150, 6000], true, Some("3"), false),
+        ([90, 90, 110], true, None, false),
+        ([500, 400, 900], true, None, true),
+    ] {
+        let (causes, text) = told(&World::new().with_syncs(times_ms));
+        assert_eq!(
+            causes,
+            Vec::from_iter(is_problem.then_some(Cause::SlowDisk)),
+            "{text}"
+        );
+        let drain = text
+            .split_once("--drain ")
+            .and_then(|(_, ids)| ids.split(' ').next());
+        assert_eq!(drain, drained, "{text}");
+        assert_eq!(text.contains("add a broker"), drained.is_some(), "{text}");
+        assert_eq!(
+            text.contains("log.flush.acks.all"),
+            gives_up_syncs,
+            "{text}"
+        );
+        let named = format!("/data on broker 3 ({} ms)", times_ms[2]);
+        assert_eq!(text.contains(&named), times_ms[2] > 5, "{text}");
+    }
+
+    // The disk of a broker that is down may be fast.
+    let mut world = World::new();
+    world.stop(3, 1000);
+    let (_, text) = told(&world.with_syncs([500, 500, 1]));
     assert!(
-        text.contains("/data on broker 2 (20 ms)") && text.contains("log.flush.acks.all=false"),
+        text.contains("in 1 partition") && !text.contains("log.flush.acks.all"),
         "{text}"
     );
+}
+
+#[test]
+fn a_slow_replica_is_not_also_one_that_stays_behind_and_is_named_without_its_disk() {
+    let mut world = World::new();
+    world.had_lag(38, 60_000);
+    world.hinder(3, HindranceKind::SlowDisk);
+    let (causes, text) = told(&world.reports());
+    assert_eq!(causes, [Cause::SlowDisk]);
+    assert!(
+        text.contains("slow on broker 3. These replicas are out of sync"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_coordinator_is_not_blamed_for_the_slow_disk_of_another_broker() {
+    let causes = |times_ms| {
+        let mut reports = World::new().with_syncs(times_ms);
+        reports[0].events.push(Event {
+            what: What::KeepsFailing {
+                api_key: ApiKey::OffsetCommit as i16,
+                code: ResponseError::CoordinatorNotAvailable.code(),
+            },
+            about: About::group("g"),
+            client: None,
+            detail: String::new(),
+            count: 9,
+            first_age_ms: 40_000,
+            age_ms: 0,
+            is_connected: true,
+        });
+        told(&reports).0
+    };
+    assert_eq!(causes([1, 1, 1]), [Cause::RefusedRequest]);
+    assert_eq!(causes([1, 1, 6000]), [Cause::SlowDisk]);
 }

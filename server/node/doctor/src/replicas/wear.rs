@@ -20,6 +20,8 @@ fn cause_of(status: &ReplicaStatus) -> Option<Cause> {
         NoSpace | DiskHangs | LogFailed | LogUnavailable | AppendFails => {
             Some(Cause::ReplicaCannotAppend)
         }
+        // One finding tells of the disk, for all topics.
+        SlowDisk => None,
         Damaged => Some(Cause::ReplicaDamaged),
         CompactionFails => Some(Cause::CompactionFails),
         _ if status.more.away_ms >= AWAY_MS && !status.more.is_leaving => Some(Cause::BrokerAway),

@@ -111,6 +111,7 @@ pub struct Hindrance {
 pub enum HindranceKind {
     NoSpace,
     DiskHangs,
+    SlowDisk,
     /// Offline until a restart.
     LogFailed,
     /// Could not be opened.
@@ -132,8 +133,10 @@ pub struct Disk {
     pub directory: String,
     pub total_bytes: u64,
     pub usable_bytes: u64,
-    /// How long a sync takes at least, if the latest ones were all slow.
+    /// How long a sync takes, if that is noticeable.
     pub slow_sync_ms: Option<u64>,
+    /// Its syncs are so slow that leaders do without its replicas where they can.
+    pub is_slow: bool,
 }
 
 impl PartitionState {

@@ -1,6 +1,9 @@
 //! The rule for lag: groups that stall or fall behind, each beside the healthy ones that look most like them.
 
 use highwater_diagnosis::groups::{Commit, Rebalance, RebalanceCause};
+use highwater_diagnosis::replicas::{
+    Hindrance, HindranceKind, OwnReplica, PartitionState, Replicas,
+};
 use highwater_diagnosis::samples::{DENSE, Samples};
 use highwater_diagnosis::stored::{Content, Data, Framing, Stored};
 use highwater_diagnosis::traffic::{Cursor, LogRange, Origin, Repetition, Untracked};
@@ -122,6 +125,34 @@ fn a_burst_may_take_until_the_next_poll_is_due() {
         restarted.assert_tells(&[]);
     }
     at(420).assert_tells(&[(StuckAtOffset, Note)]);
+}
+
+#[test]
+fn a_member_is_not_stuck_while_its_commits_wait_for_a_slow_disk() {
+    for (isr, is_blamed) in [(vec![7, 8], true), (vec![0, 7], false)] {
+        let mut report = sampled(420, |second| second, |second| second.min(100)).report();
+        report.broker = 0;
+        let hindrance = Hindrance {
+            kind: HindranceKind::SlowDisk,
+            detail: String::new(),
+        };
+        let state = PartitionState {
+            leader: Some(7),
+            replicas: vec![0, 7, 8],
+            isr,
+            own: Some(OwnReplica {
+                hindrance: Some(hindrance),
+                ..OwnReplica::default()
+            }),
+            ..PartitionState::default()
+        };
+        report.replicas = Some(Replicas {
+            topics: [("__consumer_offsets".to_owned(), vec![state])].into(),
+            ..Replicas::default()
+        });
+        let said = text(report);
+        assert_eq!(said.contains("To skip a record"), is_blamed, "{said}");
+    }
 }
 
 #[test]

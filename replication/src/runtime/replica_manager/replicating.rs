@@ -129,6 +129,7 @@ impl ReplicaManager {
         cut_off.retain(|partition| partition.check_not_cut_off().is_err());
         for partition in &cut_off {
             partition.high_watermark_watch().wake_all();
+            partition.flush_watch.wake_all();
         }
         cut_off.len()
     }

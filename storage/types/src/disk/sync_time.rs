@@ -28,6 +28,8 @@ const IDLE_LOOKS: u32 = 3;
 const BACKLOG_BYTES_PER_LOOK: u64 = 4 << 20;
 /// A sound disk has written a backlog this many looks after the last of it was copied.
 const MAX_BACKLOG_LOOKS: u64 = 8;
+/// A backlog excuses at most so many slow samples in a row: a disk that is too slow for its load never catches up.
+const MAX_EXCUSED_LOOKS: u32 = 120;
 
 /// Whether a disk is slow, the best first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -92,6 +94,8 @@ pub struct SyncWatch {
     latest: Option<Duration>,
     samples: VecDeque<Duration>,
     slow_looks: usize,
+    /// The slow samples in a row, also those that a backlog has excused.
+    busy_looks: u32,
     fast_looks: u32,
     idle_looks: u32,
     /// What the disk may still have to write of a backlog.
@@ -148,7 +152,13 @@ impl SyncWatch {
             self.samples.pop_front();
         }
         self.samples.push_back(sample);
-        let is_excused = is_catching_up && !self.time.is_slow();
+        self.busy_looks = if sample > LIMIT {
+            self.busy_looks.saturating_add(1)
+        } else {
+            0
+        };
+        let is_excused =
+            is_catching_up && !self.time.is_slow() && self.busy_looks <= MAX_EXCUSED_LOOKS;
         self.slow_looks = if sample > LIMIT && !is_excused {
             self.slow_looks.saturating_add(1)
         } else {

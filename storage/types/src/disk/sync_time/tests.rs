@@ -134,6 +134,13 @@ fn a_backlog_excuses_slow_syncs_only_while_it_is_being_written() {
     disk.watch.on_backlog(50 << 20);
     assert_eq!(paces(&disk.run(3, 800)), [Slow]);
 
+    let mut overloaded = Disk::new(0);
+    for _ in 0..130 {
+        overloaded.watch.on_backlog(50 << 20);
+        overloaded.look(|| 800);
+    }
+    assert_eq!(overloaded.watch.time().pace, Slow);
+
     let mut trickling = Disk::new(0);
     for _ in 0..6 {
         trickling.watch.on_backlog(100 << 10);

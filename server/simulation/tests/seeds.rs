@@ -40,10 +40,10 @@ fn healthy_brokers_serve_their_clients_while_a_fault_lasts() {
     assert_seeds_pass("3", &["--event=lasting-fault"]);
 }
 
-/// Six seeds have each of three sync times on the active controller, and on any node.
+/// Three seeds have syncs of 0.5, 6 and 20 s.
 #[test]
 fn one_slow_disk_costs_no_more_than_its_node() {
-    assert_seeds_pass("6", &["--event=slow-disk"]);
+    assert_seeds_pass("3", &["--event=slow-disk"]);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! What some seeds play before, after or in place of the load: mishaps that need the cluster to themselves, or that take the
 //! metadata back, and so have checks of their own.
 
+mod client;
 pub(crate) mod clone;
 pub(crate) mod damage;
 pub(crate) mod deleted_records;

@@ -74,6 +74,7 @@ impl Event {
             // The nearly full disk of this event would be below the floor, and stop the bystander.
             Self::Truncation => vec![("log.dir.min.free.bytes", "0".to_owned())],
             Self::FullDisks | Self::LastByte => full_disks::settings(),
+            Self::SlowDisk | Self::EqualDisks => slow_disks::settings(),
             Self::LastingFault => vec![
                 (
                     "offsets.topic.num.partitions",

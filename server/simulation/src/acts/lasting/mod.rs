@@ -1,6 +1,5 @@
 //! A firewall blocks some connections between the nodes, and stays. The healthy brokers have to serve meanwhile.
 
-mod client;
 mod firewall;
 mod waits;
 
@@ -16,8 +15,8 @@ use simulation_machine::network::{LinkFault, Route};
 use simulation_machine::now_ms;
 use tokio::time::{sleep, timeout};
 
-use self::client::{Client, Failure, Topic, Work};
 use self::firewall::{Promise, Rule};
+use super::client::{Client, Failure, Topic, Work};
 use super::requests::{self, config};
 use crate::admin::{on_machine, with_shipped_cleanup};
 use crate::cluster::Cluster;

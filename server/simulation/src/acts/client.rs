@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
+use highwater_storage::record_batch::RecordBatchBuilder;
 use highwater_wire::client::ClientConfig;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -15,8 +16,9 @@ use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::{
-    FetchRequest, FindCoordinatorRequest, GroupId, ListOffsetsRequest, MetadataRequest,
-    OffsetCommitRequest, TopicName,
+    EndTxnRequest, FetchRequest, FindCoordinatorRequest, GroupId, InitProducerIdRequest,
+    ListOffsetsRequest, MetadataRequest, OffsetCommitRequest, ProducerId, TopicName,
+    TransactionalId,
 };
 use kafka_protocol::protocol::Request;
 use uuid::Uuid;
@@ -30,6 +32,10 @@ const FETCH_WAIT_MS: i32 = 500;
 const RECORD_BYTES: usize = 100;
 /// In ListOffsets, in place of a time.
 const LATEST: i64 = -1;
+/// The key types of FindCoordinator.
+const GROUP: i8 = 0;
+const TRANSACTION: i8 = 1;
+const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 
 /// A topic with one partition.
 #[derive(Debug, Clone, Copy)]
@@ -49,6 +55,16 @@ pub(super) enum Work {
     FindEnd,
     /// For the group with the topic's name.
     Commit,
+    /// Commits a transaction of one record, with the topic's name as its id. After a failure it starts as a new producer.
+    Transact,
+}
+
+/// A transactional producer between two transactions.
+#[derive(Debug, Clone, Copy)]
+struct Producer {
+    coordinator: i32,
+    id: ProducerId,
+    epoch: i16,
 }
 
 #[derive(Debug)]
@@ -89,6 +105,7 @@ pub(super) struct Client {
     leader_epoch: i32,
     /// Of a reader, once it has found the end.
     position: Option<i64>,
+    producer: Option<Producer>,
     connections: Vec<(i32, highwater_wire::client::Client)>,
     rng: Rng,
 }
@@ -115,6 +132,7 @@ impl Client {
             is_connected: false,
             leader_epoch: -1,
             position: None,
+            producer: None,
             connections: brokers.iter().map(connect).collect(),
             rng,
         }
@@ -133,7 +151,7 @@ impl Client {
             others.retain(|id| self.is_connected || *id != self.broker);
             let any = one_of(&mut self.rng, &others);
             match self.work {
-                Work::Commit => self.find_coordinator(any).await?,
+                Work::Commit => self.broker = self.find_coordinator(any, GROUP).await?,
                 _ if self.is_loyal && self.is_connected => self.find_leader(self.broker).await?,
                 _ => self.find_leader(any).await?,
             }
@@ -143,6 +161,7 @@ impl Client {
             Work::Read => self.read().await,
             Work::FindEnd => self.find_end().await.map(drop),
             Work::Commit => self.commit().await,
+            Work::Transact => self.transact().await,
         };
         self.is_sent_away = outcome.as_ref().is_err_and(Failure::sends_away);
         outcome
@@ -175,13 +194,13 @@ impl Client {
         Ok(())
     }
 
-    async fn find_coordinator(&mut self, asked: i32) -> Result<(), Failure> {
+    async fn find_coordinator(&self, asked: i32, key_type: i8) -> Result<i32, Failure> {
         let keys = vec![self.topic.name.into()];
-        let request = FindCoordinatorRequest::default().with_coordinator_keys(keys);
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(key_type)
+            .with_coordinator_keys(keys);
         let found = self.call(asked, &request).await?.coordinators.remove(0);
-        check(found.error_code)?;
-        self.broker = found.node_id.0;
-        Ok(())
+        check(found.error_code).map(|()| found.node_id.0)
     }
 
     pub(super) async fn write(&self, acks: i16) -> Result<(), Failure> {
@@ -225,6 +244,48 @@ impl Client {
             return Err(Failure::NoRecords);
         }
         self.position = Some(partition.high_watermark);
+        Ok(())
+    }
+
+    async fn init_producer(&mut self, name: &TransactionalId) -> Result<Producer, Failure> {
+        let (any, _) = self.connections[self.rng.usize(..self.connections.len())];
+        let coordinator = self.find_coordinator(any, TRANSACTION).await?;
+        let request = InitProducerIdRequest::default()
+            .with_transactional_id(Some(name.clone()))
+            .with_transaction_timeout_ms(TRANSACTION_TIMEOUT_MS);
+        let response = self.call(coordinator, &request).await?;
+        check(response.error_code).map(|()| Producer {
+            coordinator,
+            id: response.producer_id,
+            epoch: response.producer_epoch,
+        })
+    }
+
+    async fn transact(&mut self) -> Result<(), Failure> {
+        let name = TransactionalId(self.topic.name.into());
+        let producer = match self.producer.take() {
+            Some(producer) => producer,
+            None => self.init_producer(&name).await?,
+        };
+        let mut batch =
+            (RecordBatchBuilder::new().transactional()).producer(producer.id.0, producer.epoch, 0);
+        batch.append(highwater_host::clock::now_ms(), None, Some(b"open"));
+        let request = requests::produce_batch(self.topic.id, batch, -1)
+            .with_transactional_id(Some(name.clone()));
+        let response = self.call(self.broker, &request).await?;
+        check(response.responses[0].partition_responses[0].error_code)?;
+        let request = EndTxnRequest::default()
+            .with_transactional_id(name)
+            .with_producer_id(producer.id)
+            .with_producer_epoch(producer.epoch)
+            .with_committed(true);
+        let response = self.call(producer.coordinator, &request).await?;
+        check(response.error_code)?;
+        self.producer = Some(Producer {
+            id: response.producer_id,
+            epoch: response.producer_epoch,
+            ..producer
+        });
         Ok(())
     }
 

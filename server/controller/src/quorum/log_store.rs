@@ -5,7 +5,7 @@
 //!
 //! # Invariants
 //! - The retained entries follow the last purged one without a gap.
-//! - With peers, an entry or a new vote is synced before openraft is told that it is stored. A sole controller syncs
+//! - With peers, an entry or a new vote for somebody is synced before openraft is told that it is stored. A sole controller syncs
 //!   only with entries that hold records ([`Durability`]).
 //! - The vote, the last log id and the identity can be read without waiting for the disk ([`Summary`]).
 //!
@@ -326,12 +326,13 @@ impl Inner {
         }
     }
 
-    /// Writes `vote`, and syncs it as the durability demands if its term or candidate is new.
+    /// Writes `vote`, and syncs it as the durability demands if it is for a new candidate or in a new term.
     fn save_vote(&mut self, vote: Vote) -> Result<(), MetadataError> {
         // That the same vote has now won needs no sync: a start does not rely on it.
         let is_known = self.contents.vote.map(|it| it.leader_id) == Some(vote.leader_id);
         self.write(vec![Record::Vote(vote)])?;
-        if is_known {
+        // A vote for nobody promises nothing. A leader steps down by one, and a slow disk would hold up its broker.
+        if is_known || vote.leader_id.voted_for().is_none() {
             return Ok(());
         }
         self.sync_unless_lazy()

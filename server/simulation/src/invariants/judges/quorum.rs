@@ -12,6 +12,8 @@ pub(crate) struct QuorumHistory {
     leaders: BTreeMap<i32, i32>,
     /// The last saved vote of each voter.
     votes: BTreeMap<i32, QuorumVote>,
+    /// The last that was for somebody. One for nobody is not synced.
+    promises: BTreeMap<i32, QuorumVote>,
 }
 
 impl QuorumHistory {
@@ -27,12 +29,11 @@ impl QuorumHistory {
 
     /// A voter has started with `vote`.
     pub(crate) fn on_start(&self, voter: i32, vote: QuorumVote) -> Verdict {
-        let Some(known) = self.votes.get(&voter) else {
+        let Some(known) = self.promises.get(&voter) else {
             return Ok(());
         };
         // A voter follows the winner whomever it voted for.
-        let is_same =
-            known.voted_id.is_none() || known.voted_id == vote.voted_id || vote.is_elected;
+        let is_same = known.voted_id == vote.voted_id || vote.is_elected;
         ensure!(
             vote.epoch > known.epoch || (vote.epoch == known.epoch && is_same),
             "vote-stays",
@@ -45,6 +46,7 @@ impl QuorumHistory {
     pub(crate) fn on_vote(&mut self, voter: i32, vote: QuorumVote) -> Verdict {
         self.on_start(voter, vote)?;
         self.votes.insert(voter, vote);
+        self.promises.extend(vote.voted_id.map(|_| (voter, vote)));
         match vote.voted_id {
             Some(leader) if vote.is_elected => self.on_leader(leader, vote.epoch),
             _ => Ok(()),
@@ -59,5 +61,6 @@ impl QuorumHistory {
 
     pub(crate) fn forget_vote(&mut self, voter: i32) {
         self.votes.remove(&voter);
+        self.promises.remove(&voter);
     }
 }

@@ -12,7 +12,7 @@ use highwater_controller::metadata::{
 };
 use highwater_controller::{is_rebuilt, mark_rebuilt, replay_quorum_log};
 use highwater_host::clock::now_ms;
-use highwater_host::fs::{create_dir, sync_dir};
+use highwater_host::fs::{create_dir, sync_all, sync_dir};
 use highwater_storage::log_manager::check_link;
 use highwater_storage::{Log, LogManager, LogManagerSettings, MetaProperties, StorageError};
 
@@ -113,4 +113,54 @@ pub(super) fn write(logs: &LogManager, metadata: &Metadata) -> anyhow::Result<()
     sync_dir(log.log_dir())?;
     // The partitions are as their broker left them.
     Ok(logs.leave_unchanged()?)
+}
+
+/// Forces a data directory to disk, with its files and those of its partitions. A backup that was just unpacked is in the
+/// page cache only, and a node takes what lies below its recovery points for synced.
+pub(super) fn sync_restored(dir: &Path) -> Result<(), StorageError> {
+    sync_tree(dir, 2)
+}
+
+/// Syncs `path`, and what lies up to `levels` below it. Follows symbolic links.
+fn sync_tree(path: &Path, levels: u32) -> Result<(), StorageError> {
+    let failed = |error| StorageError::io("flush", path, error);
+    if !path.is_dir() && !path.is_file() {
+        return Ok(());
+    }
+    let file = match File::open(path) {
+        // Such as `lost+found`, which the node cannot use either.
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => return Ok(()),
+        file => file.map_err(failed)?,
+    };
+    if levels > 0 && path.is_dir() {
+        for entry in fs::read_dir(path).map_err(failed)? {
+            sync_tree(&entry.map_err(failed)?.path(), levels - 1)?;
+        }
+    }
+    sync_all(&file).map_err(failed)
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_host::testing::Syncs;
+
+    use super::*;
+
+    #[test]
+    fn restored_files_are_synced_also_behind_a_link() {
+        let root = tempfile::tempdir().expect("a directory");
+        let [data, elsewhere] = ["data", "elsewhere"].map(|name| root.path().join(name));
+        fs::create_dir_all(data.join("t-0")).expect("created");
+        fs::create_dir(&elsewhere).expect("created");
+        std::os::unix::fs::symlink(&elsewhere, data.join("t-1")).expect("linked");
+        std::os::unix::fs::symlink("nowhere", data.join("t-2")).expect("linked");
+        let files = ["meta.properties", "t-0/0.log", "t-1/0.log"];
+        for file in files {
+            fs::write(data.join(file), "restored").expect("written");
+        }
+        let syncs = Syncs::during(|| sync_restored(&data).expect("synced"));
+        for name in files.into_iter().chain(["", "t-0", "t-1"]) {
+            assert!(syncs.contains(&data.join(name)), "{name}");
+        }
+    }
 }

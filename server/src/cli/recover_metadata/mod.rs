@@ -287,6 +287,7 @@ fn replace(nodes: &[Node], rebuilt: &Metadata) -> anyhow::Result<()> {
     });
     for (node, dirs) in work {
         let context = || format!("cannot replace the metadata in {}", node.dir.display());
+        files::sync_restored(&node.dir).with_context(context)?;
         if let Some(backup) = files::back_up(&node.dir).with_context(context)? {
             announce(&format!("Kept the old metadata in {}\n", backup.display()));
         }

@@ -12,6 +12,8 @@ use kafka_protocol::messages::{FetchRequest, FetchResponse};
 
 /// Partitions, each as its topic's name and its index.
 pub type TopicPartitions = Vec<(Arc<str>, i32)>;
+/// A topic's name, the index of a partition, and an offset there.
+pub type Place = (Arc<str>, i32, i64);
 /// Offsets, by the topic's name and the index of their partition.
 pub type Places = BTreeMap<(Arc<str>, i32), BTreeSet<i64>>;
 /// What a broker says of each replica: its offsets, or the name of an error.
@@ -69,11 +71,8 @@ pub fn list_waiting(places: &Places) -> ListOffsetsRequest {
     request
 }
 
-/// What the response to [`list_waiting`] says, by topic, partition and offset. Apache Kafka says nothing.
-pub fn waiting_in(
-    response: &ListOffsetsResponse,
-    places: &Places,
-) -> Vec<((Arc<str>, i32, i64), Waiting)> {
+/// What the response to [`list_waiting`] says. Apache Kafka says nothing.
+pub fn waiting_in(response: &ListOffsetsResponse, places: &Places) -> Vec<(Place, Waiting)> {
     let mut all = Vec::new();
     for topic in &response.topics {
         let name: Arc<str> = topic.name.as_str().into();

@@ -11,7 +11,7 @@ use std::time::Duration;
 use highwater_diagnosis::lag::Waiting;
 use highwater_host::clock;
 use highwater_peer::connections::Connections;
-use highwater_peer::offsets::{Places, list_waiting, waiting_in};
+use highwater_peer::offsets::{Place, Places, list_waiting, waiting_in};
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::{BrokerId, TopicId};
 use tokio::time::{Instant, timeout};
@@ -24,9 +24,6 @@ use crate::node::Broker;
 
 /// For how long an answer is kept. Compaction may have removed the record since.
 const KEPT: Duration = Duration::from_secs(300);
-
-/// A topic, a partition, and the first offset that a group can read there.
-type Place = (Arc<str>, i32, i64);
 
 /// What a leader has answered, or is to answer.
 #[derive(Clone, Copy)]
@@ -50,7 +47,7 @@ impl Answer {
     }
 }
 
-/// The answers for all places at which a group has a lag.
+/// The answers for all places at which a group with a lag goes on.
 #[derive(Default)]
 pub(in crate::metrics) struct Ages {
     answers: BTreeMap<Place, Answer>,

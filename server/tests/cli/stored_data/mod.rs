@@ -87,6 +87,13 @@ releases! {
         ("0VVBuPBKR2OzM0dAqdqamQ S4UIjeDYRqK9URkAmbKffA WFyRpn5FTkC-A-5-DIpbgw ZOKzR479T9mgNBFU_h_RyA \
           blQc-Hm7R7qEwrLoYClpeQ c5390YHGRVeAmAWY_FXF2Q iMG7iRHHSwmxqxDkW_8AsA yJStZypOR_mpunWyBMGcug \
           yu6_W9zITl2UikqDyy5eWA", &[98, 110]);
+    of_63b0f65: Removals,
+        ("39Lh0fbMSUqJ-TYwOYl9RQ 8rNHtVmmSsukl1W3y1g44Q IQUZX8XfTEm0slZUQ4e99g J-vD4jTVTU66wxLneOtSOA \
+          O1A6QszJTcecM0d306cSuw PxKTTltCTGaPC8JQM8rARg TD4Fh6LQRFq9WLGr9FJjCg kcb1Lp56R5-WUlKFuLMlpA \
+          oZzcFAqJSHO8DmdW2wEVhg", &[110, 98]),
+        ("7BGuZnFgR_CsZaC1oWfvVg K7d7pp_xSSueI8sZs8SeYQ Ys_rwQRASpCto_LqESLEzA blQc-Hm7R7qEwrLoYClpeQ \
+          c5390YHGRVeAmAWY_FXF2Q jD25zkYJR5KUPJmPutigaA mGxbT9-qRaqKS9rYJqDngw wiHwBLIKTjKYGZsWD9LESg \
+          yJStZypOR_mpunWyBMGcug", &[98, 110]);
 }
 
 /// A broker that runs on an archive.

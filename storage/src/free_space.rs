@@ -324,7 +324,10 @@ mod tests {
         let space = disk(TIB, 100 * MIB);
         assert_eq!(space.admit(Producer, 68 * MIB), Ok(()));
         let refusal = space.admit(Producer, 69 * MIB).expect_err("too large");
-        assert!(refusal.to_string().contains(FLOOR_KEY), "{refusal}");
+        assert!(
+            refusal.to_string().contains("log.dir.min.free.bytes"),
+            "{refusal}"
+        );
         assert_eq!(space.admit(Follower, 69 * MIB), Ok(()));
         assert_eq!(space.room(), Room::Ample);
     }

@@ -53,3 +53,4 @@ mod tools;
 mod truncation;
 mod waiting;
 mod without_session;
+mod witnesses;

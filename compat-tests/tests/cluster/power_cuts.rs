@@ -168,6 +168,28 @@ fn three_brokers_on_xfs_lose_nothing() {
     on_disks(nodes(3), FileSystem::Xfs, nothing_is_lost);
 }
 
+#[test]
+fn two_of_three_brokers_go_on_without_the_third_and_lose_nothing() {
+    let options = ClusterOptions::new().set("unclean.recovery.timeout.ms", 2000);
+    on_disks(options, FileSystem::Ext4, |cluster| {
+        let mut load = Load::start(cluster);
+        load.wait_for_progress();
+        cluster.cut_power().unwrap();
+        for id in [1, 3] {
+            cluster.spawn(id).unwrap();
+        }
+        load.wait_for_progress();
+        let wrong = Vec::from_iter(load.check().filter(|line| !line.starts_with("ok: ")));
+        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+        assert!(wait_for_exit(&mut load.child, "the load").success());
+        assert!(
+            !cluster
+                .ends_of_logs(usize::MAX)
+                .contains("may have lost records")
+        );
+    });
+}
+
 /// Shows that a cut takes what is not synced, and that the checks notice it.
 #[test]
 fn a_broker_that_does_not_sync_loses_acknowledged_records() {

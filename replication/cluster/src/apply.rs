@@ -338,6 +338,7 @@ impl ClusterImage {
                     .unwrap_or_default(),
             ),
             last_known_elr: broker_ids(record.last_known_elr.as_deref().unwrap_or_default()),
+            crashed_elr: broker_ids(record.crashed_elr.as_deref().unwrap_or_default()),
             leader: leader(record.leader),
             recovering: recovering("PartitionRecord", record.leader_recovery_state)?,
             leader_epoch: LeaderEpoch(record.leader_epoch),
@@ -453,7 +454,8 @@ impl ClusterImage {
     }
 
     /// Clears the eligible leader replicas and the last known ones of the record's topic, or of all
-    /// topics. Each partition that had some gets a new partition epoch.
+    /// topics. Each partition that had some gets a new partition epoch. The crashed ones go too, but raise no epoch,
+    /// since nodes that do not know them have to count alike.
     fn apply_clear_elr(&mut self, record: &ClearElrRecord, delta: &mut ClusterDelta) {
         let ids: Vec<TopicId> = match record.topic_name.as_str() {
             "" => self.topics.keys().copied().collect(),
@@ -462,22 +464,25 @@ impl ClusterImage {
         let has_elr = |partition: &PartitionImage| {
             !partition.eligible_leader_replicas.is_empty() || !partition.last_known_elr.is_empty()
         };
+        let changes =
+            |partition: &PartitionImage| has_elr(partition) || !partition.crashed_elr.is_empty();
         for id in ids {
             let Some(topic) = self.topics.get(&id) else {
                 continue;
             };
-            if !topic.partitions.iter().any(|partition| has_elr(partition)) {
+            if !topic.partitions.iter().any(|partition| changes(partition)) {
                 continue;
             }
             let Some(topic) = self.topics.get_mut(&id) else {
                 continue;
             };
             for (index, partition) in Arc::make_mut(topic).partitions.iter_mut().enumerate() {
-                if has_elr(partition) {
+                if changes(partition) {
                     let partition = Arc::make_mut(partition);
+                    partition.partition_epoch.0 += i32::from(has_elr(partition));
                     partition.eligible_leader_replicas.clear();
                     partition.last_known_elr.clear();
-                    partition.partition_epoch = PartitionEpoch(partition.partition_epoch.0 + 1);
+                    partition.crashed_elr.clear();
                     delta.add_partition(id, index as i32);
                 }
             }

@@ -30,7 +30,7 @@ pub(super) fn partition_changes(
             .transition(transition);
         let anew = match transition {
             Transition::Arrives(_) => change.beginning_anew(),
-            Transition::Departs(_) | Transition::UncleanShutdown(_) => None,
+            Transition::Departs(_) | Transition::UncleanShutdown(_) | Transition::Crash(_) => None,
         };
         change.build_with(anew.unwrap_or(LastResort::Uncontested))
     });

@@ -58,7 +58,7 @@ pub fn elect_leaders(
             ElectionType::Preferred => None,
             ElectionType::Unclean => recovery.best_live_replica(context, rules, index, partition),
         };
-        let chosen = best.as_ref().map(|best| LastResort::Chosen(best.leader));
+        let chosen = best.as_ref().map(|best| best.last_resort());
         let last_resort = chosen.unwrap_or(LastResort::Uncontested);
         elect(context, rules, index, partition, election_type, last_resort).map(|election| {
             let election = MetadataRecord::from(election);

@@ -149,6 +149,9 @@ pub struct PartitionImage {
     /// The last leader of a partition whose ISR has become empty (KIP-966). Metadata that
     /// `recover-metadata` has rebuilt lists every replica that may have led last.
     pub last_known_elr: Vec<BrokerId>,
+    /// Replicas that would be eligible leader replicas had they not crashed. One whose log has synced what `acks=all`
+    /// asked for is a *witness*, and can still be elected without losing such a record.
+    pub crashed_elr: Vec<BrokerId>,
     pub leader: Option<BrokerId>,
     /// Whether the leader still recovers from an unclean election.
     pub recovering: bool,

@@ -95,6 +95,7 @@ mod to_records;
 pub mod topic_name;
 pub mod topic_rules;
 pub mod unclean_recovery;
+mod witnesses;
 
 #[cfg(test)]
 mod tests;

@@ -16,6 +16,7 @@ pub const MAX_REPORTS: usize = 2000;
 pub const MAX_EPOCHS: usize = 8;
 
 const FEATURE: &str = "highwater.log.end.reports";
+const SYNC_EVIDENCE_FEATURE: &str = "highwater.sync.evidence";
 const NO_LOG: i64 = -1;
 
 /// The feature by which a broker says in its registration that it sends reports. It is never
@@ -28,10 +29,25 @@ pub fn log_ends_feature() -> FeatureRange {
     }
 }
 
+/// The feature by which a broker says in the same way that it keeps the evidence for [`LogEndReport::is_synced`] up to
+/// date.
+pub fn sync_evidence_feature() -> FeatureRange {
+    FeatureRange {
+        name: SYNC_EVIDENCE_FEATURE.to_owned(),
+        ..log_ends_feature()
+    }
+}
+
 impl BrokerRegistration {
     /// Whether this broker sends log end reports. Kafka's brokers do not.
     pub(super) fn reports_log_ends(&self) -> bool {
         self.features.iter().any(|range| range.name == FEATURE)
+    }
+
+    /// Whether the evidence of syncs that this run leaves on its disks can be believed. A run that knows no such
+    /// evidence leaves that of an earlier one in place, whatever it fails to sync.
+    pub fn keeps_sync_evidence(&self) -> bool {
+        (self.features.iter()).any(|range| range.name == SYNC_EVIDENCE_FEATURE)
     }
 }
 
@@ -57,6 +73,13 @@ impl LogEnd {
             epochs.any(|(epoch, start)| *epoch > last && *start < other.offset)
         })
     }
+
+    /// Whether this log is known to have the last record of `other`, and so all before it.
+    pub(super) fn continues(&self, other: &Self) -> bool {
+        let there = self.epochs.iter().find(|(_, start)| *start < other.offset);
+        let has_last = there.is_some_and(|(epoch, _)| Some(*epoch) == other.epoch());
+        other.offset == 0 || (self.offset >= other.offset && has_last)
+    }
 }
 
 /// A broker's report on its replica of one partition without a leader.
@@ -70,10 +93,20 @@ pub struct LogEndReport {
     /// `None` when the log is missing or could not be opened.
     pub end: Option<LogEnd>,
     pub intact: Intact,
+    /// The log has stored evidence that it has synced every record that it has acknowledged for `acks=all`.
+    pub is_synced: bool,
+}
+
+impl LogEndReport {
+    /// The end of the log, if it lacks nothing.
+    pub(super) fn whole_log(&self) -> Option<&LogEnd> {
+        let is_whole = matches!(self.intact, Intact::Whole { .. });
+        self.end.as_ref().filter(|_| is_whole)
+    }
 }
 
 /// Encodes `reports` as the values of two tagged fields of a heartbeat: the log ends, and the intact parts in the same
-/// order.
+/// order. A byte for each `is_synced` follows those, where a controller that does not know it stops reading.
 pub fn encode_reports(reports: &[LogEndReport]) -> (Vec<u8>, Vec<u8>) {
     let (mut ends, mut intact) = (Vec::new(), Vec::new());
     for report in reports {
@@ -83,6 +116,7 @@ pub fn encode_reports(reports: &[LogEndReport]) -> (Vec<u8>, Vec<u8>) {
         encode_end(report.end.as_ref(), &mut ends);
         report.intact.encode(&mut intact);
     }
+    intact.extend(reports.iter().map(|report| u8::from(report.is_synced)));
     (ends, intact)
 }
 
@@ -112,7 +146,13 @@ pub fn decode_reports(ends: &[u8], intact: &[u8]) -> Result<Vec<LogEndReport>, R
             partition_epoch: PartitionEpoch(reader.int32()?),
             end: decode_end(&mut reader)?,
             intact: Intact::decode(&mut intact)?,
+            is_synced: false,
         });
+    }
+    if reader.remaining().is_empty() && !intact.remaining().is_empty() {
+        for report in &mut reports {
+            report.is_synced = intact.array()? == [1];
+        }
     }
     Ok(reports)
 }

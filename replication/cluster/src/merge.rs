@@ -29,6 +29,10 @@ impl PartitionImage {
             &record.eligible_leader_replicas,
         );
         replace(&mut self.last_known_elr, &record.last_known_elr);
+        if record.isr.is_some() || record.replicas.is_some() || record.leader != NO_LEADER_CHANGE {
+            self.crashed_elr.clear();
+        }
+        replace(&mut self.crashed_elr, &record.crashed_elr);
         if let Some(directories) = &record.directories {
             self.directories.clone_from(directories);
         }

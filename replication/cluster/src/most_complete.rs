@@ -5,7 +5,7 @@
 //! every committed record, so the longer tail of epoch 5 is a deposed leader's.
 //! [`may_be_committed`] explains the exception.
 
-use highwater_types::BrokerId;
+use highwater_types::{BrokerId, LeaderEpoch};
 
 use super::image::PartitionImage;
 use super::log_ends::LogEnd;
@@ -50,11 +50,15 @@ fn may_be_committed(
     logs: &[(BrokerId, &LogEnd)],
 ) -> bool {
     let others = || logs.iter().filter(|(_, log)| log.overwrites(of_leader));
-    // Losing the leader raised the epoch by one.
-    let last_led = partition.leader_epoch.0 - 1;
     let mut epochs = others().filter_map(|(_, log)| log.epoch());
     let replicas = &partition.replicas;
     let min_isr = rules.min_isr_without(replicas, &partition.adding_replicas);
-    epochs.all(|epoch| epoch.0 < last_led)
+    epochs.all(|epoch| epoch < last_led_epoch(partition))
         && rules.potential_isr(replicas) >= others().count() + min_isr
+}
+
+/// The epoch in which `partition`, which has no leader, last had one, or a later epoch.
+pub(super) fn last_led_epoch(partition: &PartitionImage) -> LeaderEpoch {
+    // Losing the leader raised the epoch by one.
+    LeaderEpoch(partition.leader_epoch.0 - 1)
 }

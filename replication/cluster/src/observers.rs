@@ -67,7 +67,8 @@ pub(super) fn become_observers(
             eligible_leader_replicas: elr,
             ..
         } = &**partition;
-        if !isr.iter().chain(elr).any(counts) {
+        let is_complete = isr.iter().chain(elr).any(counts);
+        if !is_complete && !partition.crashed_elr.iter().any(counts) {
             // A proposal that was refused for an observer may arrive again, when that replica has fallen behind.
             if partition.replicas.iter().any(|id| former.contains(id)) {
                 records.push(outdate_proposals(topic.id, index as i32));
@@ -75,7 +76,7 @@ pub(super) fn become_observers(
             continue;
         }
         let stay: Vec<BrokerId> = isr.iter().filter(|id| !counts(id)).copied().collect();
-        if stay.is_empty() {
+        if is_complete && stay.is_empty() {
             return invalid(format!(
                 "partition {}-{index} would have no in-sync replica left",
                 topic.name

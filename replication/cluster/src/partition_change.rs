@@ -12,9 +12,9 @@
 //! - Every member of the ISR and of the ELR has every committed record. A replica enters the ELR
 //!   when it leaves an ISR that is then below `min.insync.replicas`, for the leader commits nothing
 //!   from then on. It leaves the ELR when it restarts after a crash, which may have cost it records
-//!   that were not flushed.
-//! - A clean election takes a member of the ISR, or of the ELR if the ISR is empty. Any other
-//!   election is unclean, and marks the partition as recovering.
+//!   that were not flushed. It is then listed in `crashed_elr` for as long as it would have stayed eligible.
+//! - A clean election takes a member of the ISR, or of the ELR if the ISR is empty, or a log that a
+//!   [witness](crate::witnesses) vouches for. Any other election is unclean, and marks the partition as recovering.
 //! - Only an active broker with a usable log directory is elected (KIP-841, KIP-858), and never an
 //!   observer.
 //! - Without ELR the ISR never becomes empty: its last member stays listed.
@@ -34,7 +34,7 @@
 //! | broker 2, which was only cut off, is unfenced | 2 | 7 | 2 | |
 //!
 //! Broker 3 misses what was committed after it left, and broker 1 may have lost its page cache.
-//! Only broker 2 is certain to have everything, so the partition waits for it.
+//! Only broker 2 is certain to have everything, so the partition waits for it, or until broker 1 proves to be a witness.
 
 mod completion;
 mod difference;
@@ -62,13 +62,17 @@ pub(super) enum Transition {
     Arrives(BrokerId),
     /// The broker may have lost records: it leaves the ISR and the eligible leader replicas, and cannot lead.
     UncleanShutdown(BrokerId),
+    /// As [`Self::UncleanShutdown`], but its logs will tell whether they are [witnesses](crate::witnesses).
+    Crash(BrokerId),
 }
 
 impl Transition {
     /// The broker that leaves the ISR.
     fn leaving(self) -> Option<BrokerId> {
         match self {
-            Self::Departs(broker) | Self::UncleanShutdown(broker) => Some(broker),
+            Self::Departs(broker) | Self::UncleanShutdown(broker) | Self::Crash(broker) => {
+                Some(broker)
+            }
             Self::Arrives(_) => None,
         }
     }
@@ -179,7 +183,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         self.complete_reassignment(last_resort);
         self.keep_eligible_leader_replicas();
-        self.install(self.elected(last_resort));
+        let elected = self.elected(last_resort);
+        self.install(elected);
+        self.keep_crashed_elr(elected);
         if !self.rules.is_elr_enabled {
             self.next.eligible_leader_replicas.clear();
             // The last member stays listed, as the one replica known to have all records.
@@ -203,8 +209,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         if !self.rules.is_elr_enabled {
             return;
         }
-        let (replicas, adding) = (&self.next.replicas, &self.next.adding_replicas);
-        if self.next.isr.len() >= self.rules.min_isr_without(replicas, adding) {
+        if self.may_commit() {
             self.next.eligible_leader_replicas.clear();
             return;
         }
@@ -224,13 +229,44 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.next.eligible_leader_replicas = candidates.into_iter().filter(is_eligible).collect();
     }
 
-    /// Whether this change is part of the registration of `broker` after a crash.
-    fn has_crashed(&self, broker: BrokerId) -> bool {
-        self.transition == Some(Transition::UncleanShutdown(broker))
+    /// Whether the new ISR is large enough for its leader to commit.
+    fn may_commit(&self) -> bool {
+        let (replicas, adding) = (&self.next.replicas, &self.next.adding_replicas);
+        self.next.isr.len() >= self.rules.min_isr_without(replicas, adding)
     }
 
-    /// Makes the outcome of the election the next leader. One that is unclean, or comes from the
-    /// eligible leader replicas, becomes the only member of the ISR.
+    /// Computes the replicas that would be eligible after this change, had they not crashed.
+    fn keep_crashed_elr(&mut self, elected: Elected) {
+        let mut crashed = std::mem::take(&mut self.next.crashed_elr);
+        if !self.rules.is_elr_enabled || self.may_commit() || matches!(elected, Elected::Unclean(_))
+        {
+            return;
+        }
+        let (before, next) = (self.partition, &self.next);
+        match self.transition {
+            Some(Transition::Crash(id))
+                if before.isr.contains(&id) || before.eligible_leader_replicas.contains(&id) =>
+            {
+                crashed.push(id);
+            }
+            Some(Transition::UncleanShutdown(id)) => crashed.retain(|other| *other != id),
+            _ => {}
+        }
+        crashed.retain(|id| {
+            !next.isr.contains(id) && next.replicas.contains(id) && !self.rules.is_observer(*id)
+        });
+        self.next.crashed_elr = crashed;
+    }
+
+    /// Whether this change is part of the registration of `broker` after a crash.
+    fn has_crashed(&self, broker: BrokerId) -> bool {
+        matches!(
+            self.transition,
+            Some(Transition::UncleanShutdown(id) | Transition::Crash(id)) if id == broker
+        )
+    }
+
+    /// Makes the outcome of the election the next leader. One that was not in the ISR becomes its only member.
     fn install(&mut self, elected: Elected) {
         let next = &mut self.next;
         match elected {
@@ -245,6 +281,12 @@ impl<'a> PartitionChangeBuilder<'a> {
                     next.isr.contains(&leader),
                     "a cleanly elected leader is in the ISR"
                 );
+            }
+            Elected::Vouched(leader) => {
+                next.leader = Some(leader);
+                next.isr = vec![leader];
+                next.recovering = false;
+                self.keep_eligible_leader_replicas();
             }
             // The new leader's log is the truth from now on, and no other replica is known to match it.
             Elected::Unclean(leader) => {

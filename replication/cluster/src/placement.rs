@@ -208,6 +208,7 @@ pub(super) fn new_partition(
         directories,
         eligible_leader_replicas: Vec::new(),
         last_known_elr: Vec::new(),
+        crashed_elr: Vec::new(),
         leader: Some(leader),
         recovering: false,
         leader_epoch: LeaderEpoch(0),

@@ -8,7 +8,7 @@ macro_rules! record_struct {
     (
         $(#[$struct_doc:meta])*
         $name:ident {
-            $( $(#[$field_doc:meta])* $field:ident: $type:ty = $default:expr, since $since:literal $(, tag $tag:literal)?; )*
+            $( $(#[$field_doc:meta])* $field:ident: $type:ty = $default:expr, since $since:literal $(, tag $tag:expr)?; )*
         }
     ) => {
         $(#[$struct_doc])*

@@ -6,6 +6,7 @@
 
 mod security;
 
+use highwater_types::tags::CRASHED_ELR_TAG;
 use uuid::Uuid;
 
 pub use super::codec::RecordError;
@@ -116,6 +117,8 @@ record_struct! {
         eligible_leader_replicas: Option<Vec<i32>> = None, since 2, tag 1;
         /// Last known leader when nobody is eligible (KIP-966).
         last_known_elr: Option<Vec<i32>> = None, since 2, tag 2;
+        /// Highwater's own: the replicas that would be eligible had they not crashed.
+        crashed_elr: Option<Vec<i32>> = None, since 2, tag CRASHED_ELR_TAG as u32;
     }
 }
 
@@ -156,6 +159,9 @@ record_struct! {
         eligible_leader_replicas: Option<Vec<i32>> = None, since 2, tag 6;
         /// New last known leader.
         last_known_elr: Option<Vec<i32>> = None, since 2, tag 7;
+        /// Highwater's own: the replicas that would be eligible had they not crashed. A change of the leader, the ISR or
+        /// the replicas without it leaves none, since a controller that does not know the field may have made it.
+        crashed_elr: Option<Vec<i32>> = None, since 2, tag CRASHED_ELR_TAG as u32;
     }
 }
 

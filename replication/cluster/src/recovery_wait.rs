@@ -36,7 +36,7 @@ impl Wait {
         }
     }
 
-    /// Updates which of the `awaited` brokers have no session, and returns the next time at which
+    /// Updates which of the awaited brokers are `absent`, and returns the next time at which
     /// the wait for one of them runs out; `None` if it has run out for all of those.
     ///
     /// A broker's timeout starts with the first pass that finds it without a session, not with its
@@ -45,13 +45,12 @@ impl Wait {
     pub(super) fn next_time_out(
         &mut self,
         presence: Presence<'_>,
-        awaited: &[BrokerId],
+        absent: &[BrokerId],
         timeout_ms: i64,
     ) -> Option<i64> {
         let now_ms = presence.now_ms;
         let known = std::mem::take(&mut self.absent_since_ms);
-        let absent = awaited.iter().filter(|id| !presence.has_session(**id));
-        for broker in absent.filter_map(|id| presence.image.broker(*id)) {
+        for broker in absent.iter().filter_map(|id| presence.image.broker(*id)) {
             let run = (broker.id, broker.epoch);
             let since_ms = known.get(&run).copied().unwrap_or(now_ms);
             self.absent_since_ms.insert(run, since_ms);

@@ -109,15 +109,8 @@ pub fn register_broker(
     check_registration(image, &request)?;
     let mut records = Vec::new();
     if same_run.is_none() {
-        // A missing log directory loses records just as a crash may, however the previous run
-        // ended.
-        let is_clean = existing.is_some_and(|existing| {
-            let mut directories = existing.log_dirs.iter();
-            request.previous_broker_epoch == Some(existing.epoch)
-                && directories.all(|directory| request.log_dirs.contains(directory))
-        });
         let context = ElectionContext::new(image, defaults, liveness);
-        records = end_of_previous_run(context, id, is_clean);
+        records = end_of_previous_run(context, &request);
     }
     let new_epoch = BrokerEpoch(image.offset() + 1 + records.len() as i64);
     let epoch = same_run.map_or(new_epoch, |broker| broker.epoch);
@@ -186,21 +179,39 @@ pub(super) fn registration_record(
 }
 
 /// The partition changes for the end of a broker's previous run, which the controller may not
-/// have noticed yet: the broker leaves its ISRs, and unless `is_clean` the eligible leader replicas
+/// have noticed yet: the broker leaves its ISRs, and unless that run stopped cleanly the eligible leader replicas
 /// too.
 fn end_of_previous_run(
     context: ElectionContext<'_>,
-    id: BrokerId,
-    is_clean: bool,
+    request: &BrokerRegistrationRequest,
 ) -> Vec<MetadataRecord> {
-    if is_clean || !context.image.is_elr_enabled() {
-        return departures(context, id);
-    }
-    let has_replica_that_counts = |partition: &PartitionImage| {
+    let (id, stopped) = (request.id, request.previous_broker_epoch);
+    let previous = context.image.broker(id);
+    // A missing log directory loses records just as a crash may, however the previous run ended.
+    let is_clean = previous.is_some_and(|previous| {
+        let mut directories = previous.log_dirs.iter();
+        stopped == Some(previous.epoch)
+            && directories.all(|directory| request.log_dirs.contains(directory))
+    });
+    // The clean stop of an earlier run gives a restored backup away.
+    let is_believed = previous.is_some_and(|previous| {
+        previous.keeps_sync_evidence() && stopped.is_none_or(|epoch| epoch == previous.epoch)
+    });
+    let has_crashed = !is_clean && context.image.is_elr_enabled();
+    let is_complete = |partition: &PartitionImage| {
         partition.isr.contains(&id) || partition.eligible_leader_replicas.contains(&id)
     };
-    let unclean = Transition::UncleanShutdown(id);
-    partition_changes(context, unclean, has_replica_that_counts)
+    let mut records = match (has_crashed, is_believed) {
+        (false, _) => departures(context, id),
+        (true, true) => partition_changes(context, Transition::Crash(id), is_complete),
+        (true, false) => partition_changes(context, Transition::UncleanShutdown(id), is_complete),
+    };
+    if !is_believed {
+        let has_crashed_before = |partition: &PartitionImage| partition.crashed_elr.contains(&id);
+        let no_witness = Transition::UncleanShutdown(id);
+        records.extend(partition_changes(context, no_witness, has_crashed_before));
+    }
+    records
 }
 
 /// Refuses a broker with another cluster id.

@@ -13,12 +13,10 @@ use super::unclean_recovery::UncleanRecovery;
 /// Why the winner of an election may lack committed records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Risk {
-    /// The winner was neither in the ISR nor an eligible leader replica.
+    /// The winner was neither in the ISR nor an eligible leader replica, and no witness vouched for it.
     NotInSync,
     /// No replica had a usable log.
     BeginsAnew,
-    /// The winner is the only broker, and leads again after a crash.
-    LoneBrokerCrashed,
     /// The winner was the last in-sync replica. Without eligible leader replicas, the controller
     /// does not track whether it crashed.
     StopUnknown,
@@ -31,9 +29,6 @@ impl Risk {
             Self::NotInSync => "the winner had crashed or was out of sync",
             Self::BeginsAnew => {
                 "no replica has a usable log, so the partition starts again with an empty log"
-            }
-            Self::LoneBrokerCrashed => {
-                "the only broker did not stop cleanly; if its machine went down, unsynced records are gone"
             }
             Self::StopUnknown => {
                 "the last in-sync replica was re-elected, and without eligible leader replicas the controller cannot \
@@ -96,15 +91,11 @@ fn risk(
     winner: BrokerId,
 ) -> Option<Risk> {
     let was_complete = old.isr.contains(&winner) || old.eligible_leader_replicas.contains(&winner);
-    // Only the broker of a single-node cluster is registered and elected in one change.
-    let run = |image: &ClusterImage| image.broker(winner).map(|broker| broker.epoch);
     // An unclean election marks the partition as recovering, but the mark may be left from an earlier one.
     if new.recovering && !before.has_online_directory(winner, old) {
         Some(Risk::BeginsAnew)
     } else if new.recovering && !(old.recovering && was_complete) {
         Some(Risk::NotInSync)
-    } else if run(before) != run(after) {
-        Some(Risk::LoneBrokerCrashed)
     } else if old.leader.is_none() && !after.is_elr_enabled() {
         Some(Risk::StopUnknown)
     } else {

@@ -133,6 +133,7 @@ impl PartitionImage {
             directories: self.directories.clone(),
             eligible_leader_replicas: unless_empty(&self.eligible_leader_replicas),
             last_known_elr: unless_empty(&self.last_known_elr),
+            crashed_elr: unless_empty(&self.crashed_elr),
         }
     }
 }

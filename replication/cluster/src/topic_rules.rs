@@ -125,6 +125,12 @@ impl TopicRules {
         self.min_insync_replicas.min(counted).max(1)
     }
 
+    /// Among how many logs of `partition` each committed record has a copy, whichever they are.
+    pub(super) fn logs_that_include_a_copy(&self, partition: &PartitionImage) -> usize {
+        let min_isr = self.min_isr_without(&partition.replicas, &partition.adding_replicas);
+        self.potential_isr(&partition.replicas) + 1 - min_isr
+    }
+
     /// How many of `replicas` can be in sync: all but the observers.
     pub(super) fn potential_isr(&self, replicas: &[BrokerId]) -> usize {
         replicas.iter().filter(|id| !self.is_observer(**id)).count()

@@ -6,18 +6,18 @@
 //!
 //! # Invariants
 //!
-//! - The reports change who is elected, never whether there is an election. Either the last leader
-//!   is back with a log, and all replicas are waited for, or the topic allows unclean elections,
-//!   and only the live ones are.
+//! - If a [witness](crate::witnesses) vouches for some logs, one of those wins. The election is clean if every contender
+//!   has reported, or enough of them for the timeout to run.
+//! - Any other election is unclean. Either the last leader is back with a log, and all replicas are waited for, or the
+//!   topic allows unclean elections, and only the live ones are.
 //! - A report counts only for the broker epoch and the partition epoch in which it was made.
 //! - The timeout runs only for a broker without a session. One that sends heartbeats is waited for,
-//!   however long it needs to open its logs.
-//! - The timeout runs only if the last leader's log is whole, or the topic allows unclean elections.
-//!   A whole log has all that was acknowledged with `acks=all`.
+//!   however long it needs to open its logs. A clean election does not wait for a log directory that is offline.
+//! - Before an unclean election, the timeout runs only if the last leader's log is whole, or the topic allows it.
 //!
 //! # Example
 //!
-//! Brokers 1, 2 and 3 lose power together, while broker 1 leads in epoch 5. All restart after a
+//! Brokers 1, 2 and 3 do not sync, and lose power together while broker 1 leads in epoch 5. All restart after a
 //! crash, so the ISR and the eligible leader replicas are empty. Broker 1 reports that its log ends
 //! at offset 90; electing the last leader at once would lose what follows. Broker 2 reports 100 and
 //! broker 3 reports 97, all in epoch 5. Broker 2 is elected. Had broker 3 stayed down, broker 2
@@ -40,6 +40,7 @@ use super::partition_change::{Election, LastResort, PartitionChangeBuilder};
 use super::records::MetadataRecord;
 use super::recovery_wait::{Presence, Wait};
 use super::topic_rules::{ReplicationDefaults, TopicRules};
+use super::witnesses::{has_enough_logs, vouched_logs};
 
 /// The log end reports that the active controller has of partitions without a leader, and its waits
 /// for the missing ones.
@@ -61,18 +62,19 @@ struct Recovery {
 pub struct RecoveryPass {
     /// The records of the elections: a partition change for each, which may follow a deletion of records.
     pub records: Vec<MetadataRecord>,
-    /// How many of the elections gave up waiting for a replica that may have more records.
+    /// How many of the unclean elections gave up waiting for a replica that may have more records.
     pub timed_out: usize,
+    /// For each broker, the partitions whose clean election has given up waiting for it.
+    pub given_up: PartitionsByBroker,
     /// How many partitions began to wait for a replica.
     pub began_waiting: usize,
-    pub overdue: Overdue,
+    /// For each broker, the partitions whose wait for it has just outlasted the timeout. They keep waiting.
+    pub overdue: PartitionsByBroker,
     /// When the next pass is due, unless reports or metadata change before.
     pub due_ms: Option<i64>,
 }
 
-/// For each broker, the partitions whose wait for it has just outlasted the timeout. They keep
-/// waiting.
-pub type Overdue = BTreeMap<BrokerId, Vec<TopicPartition>>;
+pub type PartitionsByBroker = BTreeMap<BrokerId, Vec<TopicPartition>>;
 
 /// The best candidate among the replicas that have reported so far.
 pub(super) struct Choice {
@@ -81,6 +83,8 @@ pub(super) struct Choice {
     awaited: Vec<BrokerId>,
     /// What `leader` has to delete, so that it serves nothing from before its holes.
     deletion: Option<Deletion>,
+    /// Whether `leader` has every `acks=all` record, even if the `awaited` never report.
+    is_clean: bool,
 }
 
 impl Choice {
@@ -89,6 +93,15 @@ impl Choice {
             leader,
             awaited,
             deletion: None,
+            is_clean: false,
+        }
+    }
+
+    pub(super) fn last_resort(&self) -> LastResort {
+        if self.is_clean {
+            LastResort::Vouched(self.leader)
+        } else {
+            LastResort::Chosen(self.leader)
         }
     }
 
@@ -186,31 +199,44 @@ impl UncleanRecovery {
                 continue;
             };
             if !choice.awaited.is_empty() {
-                let is_whole =
-                    |report: &LogEndReport| matches!(report.intact, Intact::Whole { .. });
-                let may_time_out = rules.unclean_leader_election
-                    || recovery.has_last_known_logs(image, &rules, partition, is_whole);
+                let is_whole = |report: &LogEndReport| report.whole_log().is_some();
+                let may_time_out = choice.is_clean
+                    || recovery.may_be_unclean(image, &rules, partition, &change, is_whole);
+                let is_absent = |id: &BrokerId| {
+                    !presence.has_session(*id)
+                        || (choice.is_clean && !image.has_online_directory(*id, partition))
+                };
+                let (absent, mut unlimited): (Vec<_>, Vec<_>) =
+                    choice.awaited.iter().partition(|id| is_absent(id));
                 let known = &mut recovery.wait;
                 known.take_if(|wait| wait.leader_epoch != partition.leader_epoch);
                 pass.began_waiting += usize::from(known.is_none());
                 let wait = known.get_or_insert_with(|| Wait::new(partition.leader_epoch, now_ms));
-                let due_ms = wait.next_time_out(presence, &choice.awaited, timeout_ms);
+                let due_ms = wait.next_time_out(presence, &absent, timeout_ms);
                 pass.due_ms = pass.due_ms.into_iter().chain(due_ms).min();
-                let mut unlimited = choice.awaited.clone();
-                unlimited.retain(|id| !may_time_out || presence.has_session(*id));
-                if !unlimited.is_empty() && wait.becomes_overdue(timeout_ms, now_ms) {
-                    for id in &unlimited {
+                if !may_time_out {
+                    unlimited.extend(&absent);
+                }
+                let list = |lists: &mut PartitionsByBroker, brokers: &[BrokerId]| {
+                    for id in brokers {
                         let name = TopicPartition::new(topic.name.clone(), key.1);
-                        pass.overdue.entry(*id).or_default().push(name);
+                        lists.entry(*id).or_default().push(name);
                     }
+                };
+                if !unlimited.is_empty() && wait.becomes_overdue(timeout_ms, now_ms) {
+                    list(&mut pass.overdue, &unlimited);
                 }
                 // The next heartbeat with reports brings another pass, which notices a session that has ended.
                 if due_ms.is_some() || !unlimited.is_empty() {
                     continue;
                 }
-                pass.timed_out += 1;
+                if choice.is_clean {
+                    list(&mut pass.given_up, &absent);
+                } else {
+                    pass.timed_out += 1;
+                }
             }
-            let record = change.build_with(LastResort::Chosen(choice.leader));
+            let record = change.build_with(choice.last_resort());
             if let Some(election) = record.map(MetadataRecord::from) {
                 pass.records
                     .extend(choice.deletion_before(image, &election));
@@ -267,8 +293,10 @@ impl UncleanRecovery {
             .election(Election::Unclean);
         let recovery = self.partitions.get(&(rules.topic_id, index));
         let contenders = acceptable_contenders(&change);
-        let choice =
-            recovery.and_then(|known| known.choose(image, rules, partition, &change, &contenders));
+        let choice = recovery.and_then(|known| {
+            let vouched = known.vouched_choice(image, rules, partition, &change, &contenders);
+            vouched.or_else(|| known.choose(image, rules, partition, &change, &contenders))
+        });
         choice.or_else(|| Some(Choice::of(change.default_unclean_leader()?, Vec::new())))
     }
 
@@ -299,8 +327,8 @@ impl Recovery {
     }
 
     /// The best candidate so far for an automatic election. `None` while there must be no election:
-    /// the topic forbids unclean ones and the last leader has not reported a log, or no replica can
-    /// lead.
+    /// there is no witness, the topic forbids unclean elections and the last leader has not reported a log, or no
+    /// replica can lead.
     fn automatic_choice(
         &self,
         presence: Presence<'_>,
@@ -309,39 +337,69 @@ impl Recovery {
         change: &PartitionChangeBuilder<'_>,
     ) -> Option<Choice> {
         let image = presence.image;
-        let default = change.default_unclean_leader()?;
         let mut contenders = change.contenders();
+        let is_only_replica = contenders.len() == 1;
+        if is_only_replica {
+            self.report(image, partition, contenders[0])?;
+        }
         if rules.unclean_leader_election {
             contenders.retain(|id| change.is_acceptable(*id) || presence.may_be_starting(*id));
-        } else if !self.has_last_known_logs(image, rules, partition, |it| it.end.is_some()) {
+        }
+        if let Some(choice) = self.vouched_choice(image, rules, partition, change, &contenders) {
+            return Some(choice);
+        }
+        let has_log = |report: &LogEndReport| report.end.is_some() || is_only_replica;
+        if !self.may_be_unclean(image, rules, partition, change, has_log) {
             return None;
         }
         if contenders.len() < 2 {
-            return Some(Choice::of(default, Vec::new()));
+            return Some(Choice::of(change.default_unclean_leader()?, Vec::new()));
         }
         self.choose(image, rules, partition, change, &contenders)
     }
 
-    /// Whether the last leader has reported a log that `counts`. Without it to compare with, any other log could
-    /// be behind.
+    /// Whether there may be an unclean election: the topic allows it, or nobody is eligible and the last leader has
+    /// reported a log that `counts`. Without it to compare with, any other log could be behind.
     ///
     /// Metadata that `recover-metadata` has rebuilt names all replicas that kept their data
     /// instead. Enough of those must have reported that every set of `min.insync.replicas` replicas
     /// includes one of them, or else all must.
-    fn has_last_known_logs(
+    fn may_be_unclean(
         &self,
         image: &ClusterImage,
         rules: &TopicRules,
         partition: &PartitionImage,
+        change: &PartitionChangeBuilder<'_>,
         counts: impl Fn(&LogEndReport) -> bool,
     ) -> bool {
-        let (replicas, named) = (&partition.replicas, &partition.last_known_elr);
-        let min_isr = rules.min_isr_without(replicas, &partition.adding_replicas);
-        let needed = rules.potential_isr(replicas) + 1 - min_isr;
+        let named = &partition.last_known_elr;
+        let needed = rules.logs_that_include_a_copy(partition).min(named.len());
         let reports = named
             .iter()
             .filter_map(|id| self.report(image, partition, *id));
-        reports.filter(|report| counts(report)).count() >= needed.min(named.len())
+        change.default_unclean_leader().is_some()
+            && (rules.unclean_leader_election
+                || reports.filter(|report| counts(report)).count() >= needed)
+    }
+
+    /// As [`Self::choose`], among the logs for which a witness vouches.
+    fn vouched_choice(
+        &self,
+        image: &ClusterImage,
+        rules: &TopicRules,
+        partition: &PartitionImage,
+        change: &PartitionChangeBuilder<'_>,
+        contenders: &[BrokerId],
+    ) -> Option<Choice> {
+        let report = |id: &BrokerId| Some((*id, self.report(image, partition, *id)?));
+        let reports: Vec<_> = contenders.iter().filter_map(report).collect();
+        let mut awaited = contenders.to_vec();
+        awaited.retain(|id| report(id).is_none());
+        let logs = vouched_logs(rules, partition, &reports);
+        let mut choice = choose_among(rules, partition, change, logs, awaited)?;
+        let lacks_nobody = choice.awaited.is_empty() && reports.len() == change.contenders().len();
+        choice.is_clean = lacks_nobody || has_enough_logs(rules, partition, &reports);
+        Some(choice)
     }
 
     /// The contender with the most complete log among those that have reported one and may lead,

@@ -33,6 +33,8 @@ pub struct Condition {
     pub log_end_offset: Option<i64>,
     pub high_watermark: Option<i64>,
     pub obstacle: Option<Obstacle>,
+    /// The log is whole, and known to have synced what `acks=all` asked for.
+    pub is_synced: bool,
     /// The rate of the throttle that names this replica in its role, in bytes a second.
     pub throttle: Option<i64>,
     /// For a leader, the log ends of the followers that have fetched.

@@ -98,6 +98,8 @@ pub struct FetchedRecords {
     pub removals: Option<LeaderRemovals>,
     /// The offset below which the leader wants the log on disk, if any of the records are.
     pub flush_offset: Option<i64>,
+    /// Whether the leader says that no other record needs a sync for `acks=all`.
+    pub covers_acks_all: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

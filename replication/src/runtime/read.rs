@@ -66,6 +66,8 @@ pub struct PartitionRead {
     pub removals: Option<LeaderRemovals>,
     /// For a follower: the offset below which it has to sync its log, if it gets records below that.
     pub flush_offset: Option<i64>,
+    /// For a follower that gets records: none beyond that offset was written with `acks=all`.
+    pub covers_acks_all: bool,
 }
 
 impl PartitionRead {
@@ -164,6 +166,7 @@ impl Partition {
             is_cold: false,
             removals: None,
             flush_offset: None,
+            covers_acks_all: false,
         }
     }
 

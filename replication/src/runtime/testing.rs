@@ -13,6 +13,7 @@ use highwater_storage::{
 use uuid::Uuid;
 
 use super::context::ReplicaContext;
+use super::leader_endpoint::FetchedRecords;
 use super::leader_endpoint::{FetchPartition, FetchRequest};
 use super::partition::{
     AppendOptions, Appended, FetcherChange, FollowerRead, Leadership, Partition,
@@ -300,5 +301,22 @@ impl Fixture {
         self.partition.log().set_config(settings);
         let disk = Arc::<GatedDisk>::default();
         (Arc::clone(&disk), highwater_host::enter(disk))
+    }
+}
+
+/// A leader's answer with `records`, which says nothing of syncs.
+pub(super) fn answer_with(
+    records: Bytes,
+    high_watermark: i64,
+    log_start_offset: i64,
+) -> FetchedRecords {
+    FetchedRecords {
+        high_watermark,
+        log_start_offset,
+        diverging_epoch: None,
+        records,
+        removals: None,
+        flush_offset: None,
+        covers_acks_all: false,
     }
 }

@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 use super::log::ReplicaLog;
 use super::message::{Channel, LogEnd};
+use super::syncing::Syncing;
 
 /// A machine with a broker on it.
 #[derive(Debug, Clone)]
@@ -24,6 +25,7 @@ pub(crate) struct Broker {
     /// Whether there is a log at all.
     pub(crate) has_log: bool,
     pub(crate) disk: Disk,
+    pub(crate) syncing: Syncing,
     /// `.kafka_cleanshutdown`: the epoch of the run that stopped cleanly.
     pub(crate) clean_shutdown: Option<BrokerEpoch>,
     /// min.insync.replicas of the topic, as far as it has heard.

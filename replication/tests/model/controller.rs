@@ -27,7 +27,8 @@ use highwater_storage::{BrokerEpoch, BrokerId};
 
 use super::errors::{alter_error, error_name};
 use super::message::{Body, Channel, Node};
-use super::metadata::{CLUSTER_ID, Entry, TOPIC, TOPIC_ID, config, features, log_dir, partition};
+use super::metadata::{CLUSTER_ID, Entry, TOPIC, TOPIC_ID, features, log_dir, partition};
+use super::misjudging::{image_for_recovery, judged_image, judged_report};
 use super::notes::Notes;
 use super::rules::Rule;
 
@@ -78,6 +79,8 @@ pub(crate) enum Wish {
     Fence(BrokerId),
     /// Elects where nobody leads and the topic allows an unclean election.
     UncleanCheck,
+    /// Takes slow disks out of the ISR, where it can do without them.
+    DiskCheck,
     /// Elects by the reported log ends, if the wait for replicas is over.
     Recover,
     /// kafka-leader-election.
@@ -204,7 +207,7 @@ impl Controller {
 
     /// Does what is wished, if it is the active controller and has nothing on its way. Gives why not otherwise.
     pub(crate) fn on_wish(&mut self, wish: &Wish, desk: &mut Desk<'_>) -> Result<(), String> {
-        let image = self.judged_image(desk);
+        let image = judged_image(&self.image, desk.off);
         let defaults = ReplicationDefaults::default();
         let active = self.active.as_mut().ok_or("not the active controller")?;
         if active.uncommitted.is_some() {
@@ -238,7 +241,13 @@ impl Controller {
                 let context = ElectionContext::new(&image, &defaults, &active.liveness);
                 Pass::Unclean.run(context, 10).0
             }
+            Wish::DiskCheck => {
+                let context = ElectionContext::new(&image, &defaults, &active.liveness);
+                let now_ms = desk.now_ms;
+                Pass::AilingDisks { now_ms }.run(context, 10).0
+            }
             Wish::Recover => {
+                let image = image_for_recovery(&image, desk.off);
                 let (recovery, liveness) = (&mut active.recovery, &active.liveness);
                 let pass = recovery.elect(
                     &image,
@@ -291,18 +300,6 @@ impl Controller {
         Ok(())
     }
 
-    /// The image that requests are judged on: the committed one, unless elections are not to be clean.
-    fn judged_image(&self, desk: &Desk<'_>) -> Arc<ClusterImage> {
-        if desk.off != Some(Rule::CleanElection) {
-            return Arc::clone(&self.image);
-        }
-        let records = [config("unclean.leader.election.enable", "true")];
-        let applied = self
-            .image
-            .apply(&records, self.image.offset(), self.image.epoch());
-        Arc::new(applied.expect("records fit").0)
-    }
-
     fn judge(&mut self, channel: Channel, body: Body, desk: &mut Desk<'_>) {
         let Node::Broker(sender) = channel.from else {
             return;
@@ -311,27 +308,31 @@ impl Controller {
             Body::Register {
                 incarnation,
                 previous_broker_epoch,
+                keeps_evidence,
             } => {
                 let request = BrokerRegistrationRequest {
                     id: sender,
                     cluster_id: CLUSTER_ID.to_owned(),
                     incarnation_id: incarnation,
                     end_points: Vec::new(),
-                    features: features(desk.reports),
+                    features: features(desk.reports, keeps_evidence),
                     rack: None,
                     log_dirs: vec![log_dir(sender)],
                     previous_broker_epoch,
                 };
                 self.register(channel.back(), request, desk);
             }
-            Body::Heartbeat(heartbeat, report) => {
+            Body::Heartbeat(heartbeat, report, disk) => {
                 if let Some(active) = &mut self.active {
-                    let reports = Vec::from_iter(report);
-                    active
-                        .recovery
-                        .on_reports(&self.image, sender, heartbeat.epoch, reports);
+                    let judged = |report| judged_report(report, sender, &self.image, desk.off);
+                    let reports = Vec::from_iter(report.map(judged));
+                    (active.recovery).on_reports(&self.image, sender, heartbeat.epoch, reports);
                 }
                 self.heartbeat(channel.back(), &heartbeat, desk);
+                if let Some((active, disk)) = self.active.as_mut().zip(disk) {
+                    let disks = [(log_dir(sender), disk)].into_iter().collect();
+                    (active.liveness).on_disks(sender, heartbeat.epoch, disks, desk.now_ms);
+                }
             }
             Body::Alter {
                 broker_epoch,
@@ -347,7 +348,7 @@ impl Controller {
         request: BrokerRegistrationRequest,
         desk: &mut Desk<'_>,
     ) {
-        let image = self.judged_image(desk);
+        let image = judged_image(&self.image, desk.off);
         let Some(active) = &mut self.active else {
             return;
         };
@@ -372,7 +373,7 @@ impl Controller {
     }
 
     fn heartbeat(&mut self, reply_to: Channel, heartbeat: &BrokerHeartbeat, desk: &mut Desk<'_>) {
-        let image = self.judged_image(desk);
+        let image = judged_image(&self.image, desk.off);
         let Some(active) = &mut self.active else {
             return;
         };

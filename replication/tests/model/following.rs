@@ -44,6 +44,7 @@ impl Broker {
         let id = self.id;
         let now_ms = around.now_ms;
         let log_start_offset = self.log.start_offset();
+        let synced_offset = self.synced_offset_if_owing();
         let Some(run) = &mut self.run else {
             return false;
         };
@@ -68,9 +69,10 @@ impl Broker {
                     fetch_offset: position.fetch_offset,
                     log_start_offset,
                     can_append: !run.is_blocked,
-                    synced_offset: None,
+                    synced_offset: synced_offset.filter(|_| !around.is_off(Rule::FollowerSync)),
                 },
                 is_disk_full: self.disk != Disk::Roomy,
+                is_disk_slow: self.syncing.is_slow,
                 answered_ms: run.fetch_connection.and(run.answered_ms),
             },
             Question::LogEnd(end) => Body::ListOffset { leader_epoch, end },
@@ -117,6 +119,7 @@ impl Broker {
                 answer,
                 leader_high_watermark,
                 records,
+                syncs,
                 ..
             } => {
                 let sent = if around.is_off(Rule::StaleAnswer) {
@@ -132,7 +135,11 @@ impl Broker {
                     };
                     run.question = Question::Records;
                 }
+                let end_offset = self.log.end_offset();
                 self.take_step(step, sent, records, leader_high_watermark, around);
+                if self.log.end_offset() > end_offset {
+                    self.on_copied(syncs, around);
+                }
             }
             Body::ListedOffset {
                 leader_epoch,
@@ -351,6 +358,7 @@ impl Broker {
 
     fn on_log_changed(&mut self) {
         let log = &self.log;
+        self.syncing.owed_offset = self.syncing.owed_offset.min(log.end_offset());
         if let Some(follower) = self.run.as_mut().and_then(|run| run.follower.as_mut()) {
             follower.on_log_changed(log);
         }

@@ -150,6 +150,7 @@ impl World {
             );
             for (name, ids) in [
                 ("ELR", &after.eligible_leader_replicas),
+                ("crashed", &after.crashed_elr),
                 ("last known", &after.last_known_elr),
                 ("adding", &after.adding_replicas),
                 ("removing", &after.removing_replicas),
@@ -162,15 +163,23 @@ impl World {
         });
         // A replica may join the ISR and be elected in one change, at the end of a reassignment; whether it has all records
         // is checked. An unclean election says of itself that it is one.
-        if let Some(leader) = after.leader
-            && after.recovering
-            && after.leader_epoch > before.leader_epoch
-            && !before.isr.contains(&leader)
-            && !before.eligible_leader_replicas.contains(&leader)
-        {
+        let Some(leader) = after.leader.filter(|leader| {
+            after.leader_epoch > before.leader_epoch
+                && !before.isr.contains(leader)
+                && !before.eligible_leader_replicas.contains(leader)
+        }) else {
+            return;
+        };
+        if after.recovering {
             self.notes
                 .add(|| format!("metadata: the election of {leader} is unclean"));
-            self.history.on_unclean_election(after.leader_epoch);
+            let has_synced = self.setup.syncs && !self.history.may_lack_synced;
+            let keeps_acked = has_synced && !self.allows_unclean() && !self.unclean_was_asked;
+            (self.history).on_unclean_election(after.leader_epoch, keeps_acked);
+        } else if before.leader.is_none() {
+            self.notes
+                .add(|| format!("metadata: a witness vouches for {leader}"));
+            self.history.on_vouched_election(after.leader_epoch);
         }
     }
 }

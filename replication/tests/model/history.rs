@@ -34,12 +34,18 @@ pub(crate) struct History {
     pub(crate) acked: BTreeMap<i64, Record>,
     /// Offsets and records that a consumer has read.
     pub(crate) consumed: BTreeMap<i64, Record>,
-    /// The leader epoch of the last unclean election. What leaders of older epochs believe since does not count.
+    /// The leader epoch of the last election that was unclean or by a witness, which may lose committed records. What leaders of older epochs believe since does not count.
     pub(crate) unclean_epoch: Option<LeaderEpoch>,
     /// How many unclean elections there were.
     pub(crate) unclean_elections: usize,
     /// Whether the leader of an unclean election has not begun to lead yet, so that nobody knows what is lost.
     pub(crate) is_loss_open: bool,
+    /// The leader epoch of the last election that may lose what was acknowledged with `acks=all` too, and whether that
+    /// loss is open.
+    acks_void_before: Option<LeaderEpoch>,
+    is_loss_of_acked_open: bool,
+    /// Whether syncs have been switched off, or a disk has lost what it had synced.
+    pub(crate) may_lack_synced: bool,
     /// Who leads in each leader epoch, and who appended in it.
     leaders: BTreeMap<LeaderEpoch, BrokerId>,
     writers: BTreeMap<LeaderEpoch, BrokerId>,
@@ -122,15 +128,23 @@ impl History {
 
     /// A producer was promised that its record is committed.
     pub(crate) fn on_acked(&mut self, leader_epoch: LeaderEpoch, offset: i64, record: Record) {
-        if !self.is_void(leader_epoch) {
+        if self.acks_void_before <= Some(leader_epoch) {
             self.acked.insert(offset, record);
         }
     }
 
     /// A replica that may lack committed records was elected, as the rules allow.
-    pub(crate) fn on_unclean_election(&mut self, leader_epoch: LeaderEpoch) {
-        self.unclean_epoch = Some(leader_epoch);
+    pub(crate) fn on_unclean_election(&mut self, leader_epoch: LeaderEpoch, keeps_acked: bool) {
+        self.on_vouched_election(leader_epoch);
         self.unclean_elections += 1;
+        if !keeps_acked {
+            (self.acks_void_before, self.is_loss_of_acked_open) = (Some(leader_epoch), true);
+        }
+    }
+
+    /// A replica was elected that may lack committed records, but none that was acknowledged with `acks=all`.
+    pub(crate) fn on_vouched_election(&mut self, leader_epoch: LeaderEpoch) {
+        self.unclean_epoch = Some(leader_epoch);
         self.is_loss_open = true;
     }
 
@@ -166,7 +180,9 @@ impl History {
         for offset in kept..log.high_watermark() {
             self.committed.push(log.get(offset).unwrap_or(DELETED));
         }
-        self.acked.retain(|offset, _| *offset < kept);
+        if std::mem::take(&mut self.is_loss_of_acked_open) {
+            self.acked.retain(|offset, _| *offset < kept);
+        }
         self.consumed.retain(|offset, _| *offset < kept);
     }
 }

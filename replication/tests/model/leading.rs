@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::slow_disks::is_kept_out;
 use highwater_replication::state::alter_partition::{
     AlterPartitionError, AlteredPartition, ErrorAction,
 };
@@ -15,6 +16,7 @@ use highwater_replication::state::leader::{FetchRead, LeaderEffects, LeaderState
 use highwater_replication::state::replica_progress::FollowerFetch;
 use highwater_replication::state::truncation::{EpochEnd, FollowerLog};
 use highwater_storage::LeaderEpoch;
+use highwater_types::{DiskState, Room};
 
 use super::around::Around;
 use super::broker::{Broker, Disk};
@@ -22,6 +24,7 @@ use super::errors::{fence_error, refusal_error};
 use super::message::{Body, Channel, LogEnd, Node, Purpose};
 use super::rules::Rule;
 use super::setup::join;
+use super::syncing::disk_state;
 use super::world::World;
 
 /// Calls a method of the leader's state with everything it looks at. Gives `None` when the broker does not lead.
@@ -96,6 +99,12 @@ impl Broker {
         let Some(to) = next.max(self.careless_high_watermark(leader, around)) else {
             return;
         };
+        let synced = self.synced_offset_if_owing();
+        let to = match synced.filter(|_| !around.is_off(Rule::LeaderSync)) {
+            Some(synced) if synced <= from => return,
+            Some(synced) => to.min(synced),
+            None => to,
+        };
         let id = self.id;
         around
             .notes
@@ -129,8 +138,15 @@ impl Broker {
                 position,
                 fetch,
                 is_disk_full,
+                is_disk_slow,
                 answered_ms,
-            } => self.on_fetch(position, fetch, is_disk_full, answered_ms, around),
+            } => {
+                let mut disk = disk_state(is_disk_slow);
+                if is_disk_full {
+                    disk.room = Room::Full;
+                }
+                self.on_fetch(position, fetch, disk, answered_ms, around)
+            }
             Body::ListOffset { leader_epoch, end } => Body::ListedOffset {
                 leader_epoch,
                 end,
@@ -158,14 +174,14 @@ impl Broker {
         &mut self,
         sent: FetchPosition,
         fetch: FollowerFetch,
-        is_disk_full: bool,
+        disk: DiskState,
         answered_ms: Option<i64>,
         around: &mut Around<'_>,
     ) -> Body {
         let leader_high_watermark = self.log.high_watermark();
         let log_start_offset = self.log.start_offset();
         let mut records = Vec::new();
-        let answer = match self.judge_fetch(sent, fetch, is_disk_full, around) {
+        let answer = match self.judge_fetch(sent, fetch, disk, around) {
             Ok(None) => {
                 records = self.log.read(
                     sent.fetch_offset,
@@ -196,6 +212,7 @@ impl Broker {
             answer,
             leader_high_watermark,
             records,
+            syncs: self.syncing.request(),
             answered_ms: now_ms,
         }
     }
@@ -223,7 +240,7 @@ impl Broker {
         &mut self,
         sent: FetchPosition,
         fetch: FollowerFetch,
-        is_disk_full: bool,
+        disk: DiskState,
         around: &mut Around<'_>,
     ) -> Result<Option<EpochEnd>, LeaderError> {
         let id = self.id;
@@ -241,7 +258,13 @@ impl Broker {
             PositionVerdict::Diverging(end) => Some(end),
             PositionVerdict::OutOfRange => return Err(LeaderError::OffsetOutOfRange),
         };
-        let is_short_of_room = is_disk_full && self.disk == Disk::Roomy;
+        let is_short_of_room = disk.is_full() && self.disk == Disk::Roomy;
+        // The leader takes the disks of its other followers for fast.
+        let is_slow = self.leading().is_some_and(|leader| {
+            let others = leader.isr().committed().iter().filter(|it| **it != replica);
+            let others = others.map(|it| disk_state(*it == id && self.syncing.is_slow));
+            is_kept_out(disk, &Vec::from_iter(others), leader.effective_min_isr())
+        });
         let learned = ask_leader!(self, around, |state, log, moment| {
             let read = FetchRead {
                 checked_in: state.leader_epoch(),
@@ -249,7 +272,7 @@ impl Broker {
                 is_diverging: diverging.is_some(),
                 is_first_look: true,
                 is_short_of_room,
-                is_slow: false,
+                is_slow,
             };
             state.on_fetch(&fetch, read, log, moment)
         });

@@ -20,6 +20,7 @@ use super::message::{Body, Channel, Node, Purpose};
 use super::metadata::{TOPIC, TOPIC_ID, partition};
 use super::rules::Rule;
 use super::setup::join;
+use super::syncing::disk_state;
 
 impl Broker {
     /// The process starts on what is on its disk.
@@ -37,6 +38,7 @@ impl Broker {
     /// The process ends, whatever it was about to do. Its memory is gone; what it wrote is not.
     pub(crate) fn end(&mut self, around: &mut Around<'_>) {
         self.run = None;
+        self.syncing.reopen();
         self.is_paused = false;
         around.network.lose_to(Node::Broker(self.id));
     }
@@ -69,6 +71,8 @@ impl Broker {
             None => Body::Register {
                 incarnation: run.incarnation,
                 previous_broker_epoch: run.previous_epoch,
+                keeps_evidence: around.setup.syncs
+                    && (!self.syncing.is_old_release || around.is_off(Rule::EvidenceOfLastRun)),
             },
             Some(epoch) => Body::Heartbeat(
                 BrokerHeartbeat {
@@ -80,6 +84,7 @@ impl Broker {
                     offline_log_dirs: Vec::new(),
                 },
                 report,
+                (around.setup.paces).then(|| disk_state(self.syncing.is_slow)),
             ),
         };
         let channel = around
@@ -109,7 +114,10 @@ impl Broker {
             partition: 0,
             partition_epoch: known.partition_epoch,
             end: Some(LogEnd { offset, epochs }),
-            intact: Intact::Unknown,
+            intact: Intact::Whole {
+                log_start_offset: self.log.start_offset(),
+            },
+            is_synced: self.syncing.has_evidence(),
         })
     }
 
@@ -174,7 +182,7 @@ impl Broker {
         }
         if !self.has_log {
             self.has_log = true;
-            self.log.wipe();
+            self.wipe_log();
         }
         self.take_config(image, around);
         self.take_leadership(image, around);
@@ -217,6 +225,7 @@ impl Broker {
     fn take_leadership(&mut self, image: &Arc<ClusterImage>, around: &mut Around<'_>) {
         let id = self.id;
         let assigned = partition(image);
+        self.prepare_log_for(assigned.leader.is_some(), &assigned.isr, around);
         let mut leadership = Leadership {
             leader: assigned.leader,
             leader_epoch: assigned.leader_epoch,
@@ -268,6 +277,7 @@ impl Broker {
                     *offset = end_offset;
                 }
                 if is_new_epoch {
+                    self.cover_all();
                     self.begin_to_lead(around);
                 }
                 self.carry_out(effects, around);
@@ -280,6 +290,7 @@ impl Broker {
                     });
                 }
                 if is_new_epoch {
+                    self.cover_all();
                     self.fail_parked("NOT_LEADER_OR_FOLLOWER", around);
                     self.begin_to_follow(assigned.leader_epoch, around);
                 }
@@ -304,6 +315,13 @@ impl Broker {
             .on_begin_to_lead(self.id, leader_epoch, &self.log);
     }
 
+    /// The log is deleted with all its files, and an empty one takes its place.
+    pub(super) fn wipe_log(&mut self) {
+        self.log.wipe();
+        self.syncing.evidence.is_stored = false;
+        self.syncing.reopen();
+    }
+
     /// The replica is not assigned to this broker, any more or at all: its log goes.
     fn remove_replica(&mut self, around: &mut Around<'_>) {
         let id = self.id;
@@ -313,7 +331,7 @@ impl Broker {
         around.notes.add(|| format!("{id}: drops its replica"));
         self.fail_parked("NOT_LEADER_OR_FOLLOWER", around);
         self.has_log = false;
-        self.log.wipe();
+        self.wipe_log();
         if let Some(run) = &mut self.run {
             run.replica.on_removed();
             run.follower = None;

@@ -160,6 +160,18 @@ impl ReplicaLog {
         self.durable.clone_from(&self.contents);
     }
 
+    /// Forces the records below `offset` to disk.
+    pub(crate) fn sync_below(&mut self, offset: i64) {
+        self.sync();
+        self.durable.truncate_to(offset);
+    }
+
+    /// A snapshot of the disk takes its place, which was made when the log ended at `offset`.
+    pub(crate) fn go_back_to(&mut self, offset: i64) {
+        self.contents.truncate_to(offset);
+        self.sync();
+    }
+
     /// Writes the high watermark's checkpoint.
     pub(crate) fn checkpoint(&mut self) {
         self.checkpointed_high_watermark = self.high_watermark;

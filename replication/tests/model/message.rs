@@ -11,9 +11,11 @@ use highwater_replication::state::isr::IsrProposal;
 use highwater_replication::state::replica_progress::FollowerFetch;
 use highwater_replication::state::truncation::EpochEnd;
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch};
+use highwater_types::DiskState;
 use uuid::Uuid;
 
 use super::log::Record;
+use super::syncing::SyncRequest;
 
 /// A process: broker `2` or controller `C2`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -99,6 +101,7 @@ pub(crate) enum Body {
         position: FetchPosition,
         fetch: FollowerFetch,
         is_disk_full: bool,
+        is_disk_slow: bool,
         /// When the previous answer on this connection was sent. A real leader remembers that itself.
         answered_ms: Option<i64>,
     },
@@ -109,6 +112,7 @@ pub(crate) enum Body {
         /// The leader's high watermark, whatever the answer.
         leader_high_watermark: i64,
         records: Vec<Record>,
+        syncs: SyncRequest,
         /// When it was sent, if the setup has confirmations.
         answered_ms: Option<i64>,
     },
@@ -147,11 +151,12 @@ pub(crate) enum Body {
     Register {
         incarnation: Uuid,
         previous_broker_epoch: Option<BrokerEpoch>,
+        keeps_evidence: bool,
     },
     /// The answer to it.
     Registered(Result<BrokerEpoch, String>),
-    /// BrokerHeartbeat, with the end of the log if the partition has no leader.
-    Heartbeat(BrokerHeartbeat, Option<LogEndReport>),
+    /// BrokerHeartbeat, with the end of the log if the partition has no leader, and the state of the disk.
+    Heartbeat(BrokerHeartbeat, Option<LogEndReport>, Option<DiskState>),
     /// The answer to it.
     Heartbeated(Result<HeartbeatReply, String>),
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use highwater_replication::cluster::image::{ELR_FEATURE, METADATA_VERSION_FEATURE};
-use highwater_replication::cluster::log_ends::log_ends_feature;
+use highwater_replication::cluster::log_ends::{log_ends_feature, sync_evidence_feature};
 use highwater_replication::cluster::records::{
     ConfigRecord, FeatureLevelRecord, FeatureRange, PartitionRecord, RegisterBrokerRecord,
     TopicRecord,
@@ -88,7 +88,7 @@ pub(crate) fn partition(image: &ClusterImage) -> &PartitionImage {
 }
 
 /// What each broker says it supports.
-pub(crate) fn features(reports: bool) -> Vec<FeatureRange> {
+pub(crate) fn features(reports: bool, keeps_evidence: bool) -> Vec<FeatureRange> {
     let range = |name: &str, max_supported_version| FeatureRange {
         name: name.to_owned(),
         min_supported_version: 0,
@@ -96,6 +96,7 @@ pub(crate) fn features(reports: bool) -> Vec<FeatureRange> {
     };
     let mut features = vec![range(METADATA_VERSION_FEATURE, 33), range(ELR_FEATURE, 1)];
     features.extend(reports.then(log_ends_feature));
+    features.extend(keeps_evidence.then(sync_evidence_feature));
     features
 }
 
@@ -123,7 +124,7 @@ fn bootstrap(setup: &Setup) -> Vec<MetadataRecord> {
             broker_id: id.0,
             incarnation_id: incarnation(*id, 0),
             broker_epoch: records.len() as i64,
-            features: features(setup.reports),
+            features: features(setup.reports, setup.syncs),
             fenced: false,
             log_dirs: vec![log_dir(*id)],
             ..RegisterBrokerRecord::default()

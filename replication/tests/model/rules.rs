@@ -37,6 +37,26 @@ pub(crate) enum Rule {
     ConfirmingCandidate,
     /// An ISR below the minimum confirms no leader.
     ConfirmingMinimum,
+    /// A follower that owes a sync acknowledges only what it has synced.
+    FollowerSync,
+    /// A leader that owes a sync commits only what it has synced.
+    LeaderSync,
+    /// A replica removes the evidence of its syncs when it takes an `acks=all` record without one.
+    VoidEvidence,
+    /// So does a follower whose leader does not say that it asks for all syncs.
+    CoveringLeader,
+    /// The evidence comes back only after a sync of the whole log.
+    FullSync,
+    /// A new log gets the evidence only in the ISR.
+    EvidenceInIsr,
+    /// Evidence that a run of an earlier release has left is not believed.
+    EvidenceOfLastRun,
+    /// Only a replica that would be eligible had it not crashed is a witness.
+    EligibleWitness,
+    /// An election by a witness gives up on a replica only if enough others have reported.
+    EnoughLogs,
+    /// A log that continues that of the witness wins in its place.
+    LongerThanWitness,
     /// A follower that lags leaves the ISR. Only availability needs this one.
     LagCheck,
 }

@@ -53,7 +53,10 @@ impl Broker {
         around
             .notes
             .add(|| format!("{id}: appends m{value} at {base_offset}"));
-        self.after_append(around);
+        if acks == Acks::All {
+            self.on_appended_for_acks_all(around);
+        }
+        self.after_change_of_log(1, around);
         match acks {
             Acks::None | Acks::Leader => answer(Answer::Ok(base_offset), around),
             Acks::All => {
@@ -72,12 +75,13 @@ impl Broker {
         true
     }
 
-    fn after_append(&mut self, around: &mut Around<'_>) {
+    /// So many records have been `appended`, or a sync has ended.
+    pub(super) fn after_change_of_log(&mut self, appended: usize, around: &mut Around<'_>) {
         let next = ask_leader!(self, around, |state, log, moment| {
             state.on_append(log, moment)
         });
         self.move_high_watermark(next.flatten(), around);
-        self.update_backlog(1);
+        self.update_backlog(appended);
         self.look_at_parked(around);
     }
 

@@ -28,6 +28,12 @@ pub(crate) struct Setup {
     pub(crate) unclean: bool,
     /// Whether brokers report their log ends, so that `recover` elects where nobody has all records for certain.
     pub(crate) reports: bool,
+    /// Whether `acks=all` waits for syncs at first, and brokers keep evidence of that.
+    pub(crate) syncs: bool,
+    /// The brokers whose syncs end only with the step `sync`. The others' end at once.
+    pub(crate) late_syncs: Vec<BrokerId>,
+    /// Whether heartbeats say how fast their disks are.
+    pub(crate) paces: bool,
     /// Whether leaders note which followers confirm them, as they need to without a session.
     pub(crate) confirmations: bool,
     pub(crate) replica_lag_time_max_ms: i64,
@@ -44,7 +50,7 @@ pub(crate) struct Setup {
     pub(crate) logs: BTreeMap<BrokerId, InitialLog>,
 }
 
-/// A log at the beginning. The leader's counts as committed up to its high watermark.
+/// A log at the beginning. The leader's counts as committed up to its high watermark, and with syncs as acknowledged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct InitialLog {
     pub(crate) records: Vec<Record>,
@@ -71,6 +77,9 @@ impl Default for Setup {
             elr: true,
             unclean: false,
             reports: false,
+            syncs: false,
+            paces: false,
+            late_syncs: Vec::new(),
             confirmations: false,
             replica_lag_time_max_ms: 10_000,
             session_timeout_ms: 9_000,
@@ -122,6 +131,9 @@ impl Setup {
             "min-isr" => self.min_isr = number(value)?,
             "unclean" => self.unclean = switch(value)?,
             "reports" => self.reports = switch(value)?,
+            "syncs" => self.syncs = switch(value)?,
+            "late-syncs" => self.late_syncs = ids(value)?,
+            "paces" => self.paces = switch(value)?,
             "confirmations" => self.confirmations = switch(value)?,
             "lag-max" => self.replica_lag_time_max_ms = number(value)?,
             "session" => self.session_timeout_ms = number(value)?,
@@ -183,7 +195,7 @@ fn range(word: &str) -> Option<(LeaderEpoch, i64, i64)> {
     (first <= last).then_some((LeaderEpoch(epoch.parse().ok()?), first, last))
 }
 
-fn switch(value: &str) -> Result<bool, String> {
+pub(crate) fn switch(value: &str) -> Result<bool, String> {
     match value {
         "on" => Ok(true),
         "off" => Ok(false),

@@ -5,7 +5,7 @@ use highwater_storage::BrokerId;
 
 use super::controller::{ElectionKind, Wish};
 use super::message::{Channel, Node, Purpose};
-use super::setup::{id, number};
+use super::setup::{id, number, switch};
 
 /// One event. What cannot happen in the present state does nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,6 +56,19 @@ pub(crate) enum Step {
     Resume(BrokerId),
     /// The disk is empty when the process starts again.
     Wipe(BrokerId),
+    /// The disk is a snapshot when the process starts again, whose log ends at an offset.
+    Restore(BrokerId, i64),
+    /// The process is of an earlier release when it starts again, or of this one.
+    Install {
+        broker: BrokerId,
+        is_old: bool,
+    },
+    /// A sync ends.
+    Sync(BrokerId),
+    /// `log.flush.acks.all` changes on one broker.
+    SwitchSyncs(BrokerId, bool),
+    /// A broker finds its disk slow, or fast again.
+    SlowDisk(BrokerId, bool),
     /// No append fits on the disk any more.
     FillDisk(BrokerId),
     /// The disk gets a little more room: first for a follower's appends, and then for everything.
@@ -78,6 +91,7 @@ impl Step {
             ["session-check"] => Wish::SessionCheck,
             ["fence", broker] => Wish::Fence(id(broker)?),
             ["unclean-check"] => Wish::UncleanCheck,
+            ["disk-check"] => Wish::DiskCheck,
             ["recover"] => Wish::Recover,
             ["elect-preferred"] => Wish::Elect(ElectionKind::Preferred),
             ["elect-unclean"] => Wish::Elect(ElectionKind::Unclean),
@@ -162,6 +176,14 @@ impl Step {
             "pause" => Self::Pause(broker()?),
             "resume" => Self::Resume(broker()?),
             "wipe" => Self::Wipe(broker()?),
+            "restore" => Self::Restore(broker()?, number(value(1, "keep")?)?),
+            "downgrade" | "upgrade" => Self::Install {
+                broker: broker()?,
+                is_old: verb == "downgrade",
+            },
+            "sync" => Self::Sync(broker()?),
+            "syncs" => Self::SwitchSyncs(broker()?, switch(word(1)?)?),
+            "slow-disk" | "fast-disk" => Self::SlowDisk(broker()?, verb == "slow-disk"),
             "fill-disk" => Self::FillDisk(broker()?),
             "free-disk" => Self::FreeDisk(broker()?),
             "elect" => Self::ElectController(controller(0)?),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use highwater_replication::cluster::ClusterImage;
+use highwater_storage::log::SyncEvidence;
 use highwater_storage::{BrokerEpoch, BrokerId};
 
 use super::around::Around;
@@ -20,6 +21,7 @@ use super::rules::Rule;
 use super::setup::Setup;
 use super::shared::Shared;
 use super::step::Step;
+use super::syncing::Syncing;
 
 /// Why a step did nothing.
 pub(crate) type Idle = &'static str;
@@ -89,6 +91,9 @@ impl World {
             && let Some(log) = world.setup.logs.get(&leader)
         {
             world.history.committed = log.records[..log.high_watermark as usize].to_vec();
+            if world.setup.syncs {
+                world.history.acked = (0..).zip(world.history.committed.clone()).collect();
+            }
         }
         for id in world.setup.brokers.clone() {
             let _ = world.give_metadata(id, None);
@@ -109,6 +114,11 @@ impl World {
             log: ReplicaLog::with(setup.logs.get(&id).cloned().unwrap_or_default()),
             has_log: setup.replicas.contains(&id),
             disk: Disk::Roomy,
+            syncing: Syncing {
+                is_on: setup.syncs,
+                evidence: SyncEvidence::at_start(setup.syncs && setup.replicas.contains(&id)),
+                ..Syncing::default()
+            },
             clean_shutdown: None,
             min_isr: setup.min_isr,
             metadata_position: 0,
@@ -144,8 +154,27 @@ impl World {
         }
     }
 
+    /// A broker whose process does not run.
+    fn stopped(&mut self, id: BrokerId) -> Result<&mut Broker, Idle> {
+        let (broker, _) = self.at(id)?;
+        broker.run.is_none().then_some(broker).ok_or("it runs")
+    }
+
     /// One thing happens. An error says why it does not.
     pub(crate) fn apply(&mut self, step: &Step) -> Result<(), Idle> {
+        self.take_step(step)?;
+        let is_prompt = |world: &Self, id: &BrokerId| {
+            !world.setup.late_syncs.contains(id) && world.brokers[id].has_to_sync()
+        };
+        while self.setup.syncs
+            && let Some(&id) = self.brokers.keys().find(|id| is_prompt(self, id))
+        {
+            self.take_step(&Step::Sync(id))?;
+        }
+        Ok(())
+    }
+
+    fn take_step(&mut self, step: &Step) -> Result<(), Idle> {
         let done = |did: bool, idle: Idle| if did { Ok(()) } else { Err(idle) };
         match step {
             Step::Advance(ms) => self.now_ms += ms,
@@ -202,6 +231,18 @@ impl World {
                 }
                 broker.look_at_parked(&mut around);
             }
+            Step::Sync(id) => {
+                if !self.brokers.get(id).is_some_and(|it| it.has_to_sync()) {
+                    return Err("it has nothing to sync");
+                }
+                let (broker, mut around) = self.awake(*id)?;
+                broker.sync(&mut around);
+            }
+            Step::SwitchSyncs(id, is_on) => {
+                self.at(*id)?.0.switch_syncs(*is_on);
+                self.history.may_lack_synced |= !is_on;
+            }
+            Step::SlowDisk(id, is_slow) => self.at(*id)?.0.syncing.is_slow = *is_slow,
             Step::FillDisk(id) => self.at(*id)?.0.disk = Disk::Full,
             Step::FreeDisk(id) => {
                 let disk = &mut self.at(*id)?.0.disk;
@@ -237,6 +278,8 @@ impl World {
             | Step::Start(_)
             | Step::Pause(_)
             | Step::Resume(_)
+            | Step::Restore(..)
+            | Step::Install { .. }
             | Step::Wipe(_) => return self.life(step),
         }
         Ok(())
@@ -244,7 +287,7 @@ impl World {
 
     /// What happens to a process or its machine.
     fn life(&mut self, step: &Step) -> Result<(), Idle> {
-        let is_lossy = matches!(step, Step::PowerCut(..) | Step::Wipe(_));
+        let is_lossy = matches!(step, Step::PowerCut(..) | Step::Wipe(_) | Step::Restore(..));
         self.may_lose |= is_lossy && !self.setup.elr;
         match step {
             Step::Start(id) => {
@@ -256,12 +299,19 @@ impl World {
                 broker.start(incarnation(*id, broker.restarts), &mut around);
             }
             Step::Wipe(id) => {
-                let (broker, _) = self.at(*id)?;
-                if broker.run.is_some() {
-                    return Err("it runs");
-                }
-                broker.log.wipe();
+                let broker = self.stopped(*id)?;
+                broker.wipe_log();
                 broker.clean_shutdown = None;
+                self.history.may_lack_synced |= self.setup.syncs;
+            }
+            Step::Restore(id, keep) => {
+                let broker = self.stopped(*id)?;
+                broker.log.go_back_to(*keep);
+                broker.clean_shutdown = None;
+                self.history.may_lack_synced = true;
+            }
+            Step::Install { broker, is_old } => {
+                self.stopped(*broker)?.syncing.is_old_release = *is_old;
             }
             Step::Resume(id) => {
                 let (broker, _) = self.at(*id)?;

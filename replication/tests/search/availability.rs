@@ -78,7 +78,8 @@ fn shortcoming(
     let partition = partition(world.metadata.latest());
     let stranded =
         stranded.filter(|id| partition.leader != Some(*id) && partition.replicas.contains(id));
-    let is_lost = |id: &BrokerId| scope.gone.contains(id) || stranded == Some(*id);
+    let is_lost =
+        |id: &BrokerId| scope.gone.contains(id) || scope.dead.contains(id) || stranded == Some(*id);
     let mut acked = world.history.acked.values();
     if !acked.any(|record| record.value > last_old_value) {
         let mut voters = partition.replicas.clone();
@@ -96,7 +97,18 @@ fn shortcoming(
         return Some(format!("the followers of {leader} do not confirm it"));
     }
     for id in partition.replicas.iter().filter(|id| !is_lost(id)) {
-        if !partition.isr.contains(id) && !world.setup.observers.contains(id) {
+        let is_slow = |id: &BrokerId| world.brokers[id].syncing.is_slow;
+        let fast = partition
+            .isr
+            .iter()
+            .filter(|id| !is_slow(id) && world.brokers[id].run.is_some());
+        let is_spare = is_slow(id) && fast.count() >= effective_min_isr(world, partition).max(2);
+        if is_spare && partition.isr.contains(id) {
+            return Some(format!(
+                "writes still wait for the slow disk of broker {id}"
+            ));
+        }
+        if !is_spare && !partition.isr.contains(id) && !world.setup.observers.contains(id) {
             return Some(format!("broker {id} does not join the ISR"));
         }
         if world.brokers[id].log.high_watermark() < world.history.true_high_watermark() {

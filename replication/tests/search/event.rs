@@ -103,11 +103,19 @@ pub(crate) fn ordinary(world: &World, scope: &Scope, away: &[BrokerId]) -> Vec<E
         if broker.disk != Disk::Roomy {
             offers.add(&format!("free-disk {id}"));
         }
-        if !scope.gone.contains(id) {
+        if broker.has_to_sync() {
+            offers.add(&format!("sync {id}"));
+        }
+        if scope.dead.contains(id) {
+            offers.of_session(broker, true);
+        } else if !scope.gone.contains(id) {
             offers.of_session(broker, away.contains(id));
         }
     }
     offers.of_controller();
+    offers.of_slow_disks(|id| {
+        !away.contains(id) && !scope.gone.contains(id) && !scope.dead.contains(id)
+    });
     offers.events
 }
 
@@ -139,6 +147,17 @@ impl Offers<'_> {
         } else if self.is_leaderless {
             self.add("unclean-check");
             self.add("recover");
+        }
+    }
+
+    /// While a member of the ISR is slow, the brokers that `are_heard` report their disks, and the controller compares them.
+    fn of_slow_disks(&mut self, are_heard: impl Fn(&BrokerId) -> bool) {
+        let world = self.world;
+        let isr = &partition(world.metadata.latest()).isr;
+        if isr.iter().any(|id| world.brokers[id].syncing.is_slow) {
+            let heard = isr.iter().filter(|id| are_heard(id));
+            let heartbeats = heard.map(|id| format!("heartbeat {id}; "));
+            self.add(&(String::from_iter(heartbeats) + "disk-check"));
         }
     }
 

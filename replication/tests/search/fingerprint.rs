@@ -166,6 +166,7 @@ fn describe(broker: &Broker, metadata_offset: i64) -> String {
         log,
         has_log,
         disk,
+        syncing,
         clean_shutdown,
         min_isr,
         metadata_position: _,
@@ -175,7 +176,7 @@ fn describe(broker: &Broker, metadata_offset: i64) -> String {
         unclean_registrations,
     } = broker;
     let machine = (id, log, has_log, clean_shutdown, min_isr, metadata_offset);
-    let life = (disk, is_paused, restarts, unclean_registrations);
+    let life = (disk, syncing, is_paused, restarts, unclean_registrations);
     let Some(Run {
         incarnation,
         previous_epoch,

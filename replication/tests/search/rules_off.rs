@@ -23,6 +23,16 @@ const NEEDED_BY: &[(Rule, &str)] = &[
     (Rule::ConfirmingResponse, "confirmed_by_late_fetch"),
     (Rule::ConfirmingCandidate, "confirmed_with_candidate"),
     (Rule::ConfirmingMinimum, "confirmed_below_min_isr"),
+    (Rule::FollowerSync, "witness_follower"),
+    (Rule::LeaderSync, "witness_leader"),
+    (Rule::VoidEvidence, "witness_syncs_off"),
+    (Rule::CoveringLeader, "witness_syncs_off"),
+    (Rule::FullSync, "witness_syncs_on_again"),
+    (Rule::EvidenceInIsr, "witness_wiped"),
+    (Rule::EvidenceOfLastRun, "witness_downgraded"),
+    (Rule::EligibleWitness, "witness_and_leftovers"),
+    (Rule::EnoughLogs, "witness_snapshot"),
+    (Rule::LongerThanWitness, "witness_snapshot"),
 ];
 
 #[test]

@@ -28,6 +28,8 @@ pub(crate) struct Scope {
     pub(crate) away: Vec<BrokerId>,
     /// Brokers that never do, and that the controller does not fence by itself.
     pub(crate) gone: Vec<BrokerId>,
+    /// Brokers that never do, and that it fences.
+    pub(crate) dead: Vec<BrokerId>,
     /// Whether a leader has to admit `acks=all` in every state.
     pub(crate) is_always_writable: bool,
     pub(crate) max_states: usize,
@@ -57,6 +59,7 @@ impl Scope {
             slow: Vec::new(),
             away: Vec::new(),
             gone: Vec::new(),
+            dead: Vec::new(),
             is_always_writable: false,
             max_states: MAX_STATES,
         };
@@ -72,6 +75,7 @@ impl Scope {
             Some(("slow", brokers)) => self.slow = ids(brokers)?,
             Some(("away", brokers)) => self.away = ids(brokers)?,
             Some(("gone", brokers)) => self.gone = ids(brokers)?,
+            Some(("dead", brokers)) => self.dead = ids(brokers)?,
             Some(("always", "writable")) => self.is_always_writable = true,
             Some(("at-most", budget)) => self.budgets.push(self.budget(budget)?),
             _ => return Err(format!("`{line}` is not a line of a scope")),

@@ -377,6 +377,7 @@ impl Work {
             );
         }
         election_log::warn_of_overdue(&pass.overdue);
+        election_log::tell_of_given_up(&pass.given_up);
         if elected > 0 {
             tracing::info!(
                 elected,

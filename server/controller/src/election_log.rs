@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use highwater_replication::cluster::risky_elections::{Risk, RiskyElection, risky_elections};
-use highwater_replication::cluster::unclean_recovery::Overdue;
+use highwater_replication::cluster::unclean_recovery::PartitionsByBroker;
 use highwater_replication::log_at;
 use highwater_storage::TopicPartition;
 use parking_lot::Mutex;
@@ -48,7 +48,7 @@ pub(super) fn follow(controller: &ControllerHandle, sessions: &Arc<BrokerSession
 }
 
 /// Logs partition `elections` that may have lost records. One for which the replicas had reported their log ends gets a
-/// line of its own. The others share lines, because the crash of a sole broker causes one in every partition.
+/// line of its own. The others share lines, because the crash of one broker can cause one in each of its partitions.
 fn log(level: Level, elections: Vec<RiskyElection>) {
     let mut without_log_ends: BTreeMap<_, Vec<TopicPartition>> = BTreeMap::new();
     for election in elections {
@@ -83,7 +83,7 @@ fn log(level: Level, elections: Vec<RiskyElection>) {
 
 /// Warns of each broker in `overdue` that elections of leaderless partitions still wait for, because its logs
 /// may have more records but are not usable yet. The warning names the command that gives those records up.
-pub(super) fn warn_of_overdue(overdue: &Overdue) {
+pub(super) fn warn_of_overdue(overdue: &PartitionsByBroker) {
     for (broker, partitions) in overdue {
         for partitions in partitions.chunks(PARTITIONS_PER_LINE) {
             tracing::warn!(
@@ -93,6 +93,19 @@ pub(super) fn warn_of_overdue(overdue: &Overdue) {
                  usable yet. To elect a leader now and accept the loss of those records, run: highwater \
                  leader-election --bootstrap-server HOST:PORT --election-type unclean --topic TOPIC --partition \
                  PARTITION"
+            );
+        }
+    }
+}
+
+/// Tells of each broker in `given_up` that clean elections have stopped waiting for.
+pub(super) fn tell_of_given_up(given_up: &PartitionsByBroker) {
+    for (broker, partitions) in given_up {
+        for partitions in partitions.chunks(PARTITIONS_PER_LINE) {
+            tracing::info!(
+                broker_id = broker.0,
+                partitions = %names(partitions),
+                "gave up waiting for a replica: leaders were elected that have every record written with acks=all"
             );
         }
     }

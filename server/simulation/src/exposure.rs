@@ -181,6 +181,11 @@ impl Exposure {
         self.nodes_where(|node| node.loss.is_some())
     }
 
+    /// Those of them that may have lost what they had synced.
+    pub(crate) fn nodes_without_synced(&self) -> Vec<i32> {
+        self.nodes_where(|node| node.loss == Some(Loss::Synced))
+    }
+
     /// The nodes that were damaged at some time from `since_ms` on.
     pub(crate) fn damaged_since(&self, since_ms: u64) -> Vec<i32> {
         self.nodes_where(|node| node.loss.is_some() || node.healed_ms >= Some(since_ms))

@@ -156,6 +156,9 @@ impl Log {
         };
         let mut writer = self.lock_with_producer(first.header().producer_id, now_ms)?;
         self.check_open()?;
+        if wanted == Durability::Synced && !is_sync_wanted {
+            self.void_evidence_locked()?;
+        }
         let header = header_at(first, self.log_end_offset());
         let checked = self.check_producer(&mut writer.producers, &header, first.bytes(), origin);
         if let Ok(Some(original)) = checked {

@@ -89,7 +89,7 @@ impl Log {
         self.active_segment()?.use_briefly(flush)
     }
 
-    fn sync_segments_if(&self, is_due: fn(&Self) -> bool) -> Result<(), StorageError> {
+    pub(super) fn sync_segments_if(&self, is_due: fn(&Self) -> bool) -> Result<(), StorageError> {
         let call = self.begin_call();
         let _flushing = self.flushing.lock();
         if !is_due(self) {

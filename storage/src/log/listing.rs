@@ -32,12 +32,15 @@ pub(super) const OUTDATED_LOG: &str = "outdated-log";
 pub(super) const OUTDATED_LOG_BEGUN: &str = "outdated-log.begun";
 /// The name of the file that tells of [lost records at the log's end](super::incomplete).
 pub(super) const INCOMPLETE: &str = "incomplete";
+/// The name of the file that tells that [`acks=all` has been synced](super::evidence).
+pub(super) const SYNCED: &str = "synced";
 /// The name of the file with the [checksums of the transaction indexes](super::txn_checksums).
 pub(super) const TXN_CHECKSUMS: &str = "txnindex-checksums";
 /// The name of the file that tells of a [restored segment](super::restored).
 pub(super) const RESTORED: &str = "restored";
 /// The files above, which describe a log's records and must not outlive them.
-pub(crate) const LOG_STATE_FILES: [&str; 9] = [
+pub(crate) const LOG_STATE_FILES: [&str; 10] = [
+    SYNCED,
     RESTORED,
     TXN_CHECKSUMS,
     INCOMPLETE,
@@ -73,6 +76,7 @@ pub(super) struct Listing {
     pub(super) has_evicted: bool,
     pub(super) has_holes: bool,
     pub(super) is_incomplete: bool,
+    pub(super) has_evidence: bool,
     pub(super) has_gaps: bool,
     pub(super) has_txn_checksums: bool,
     pub(super) has_removals: bool,
@@ -128,6 +132,8 @@ impl Listing {
                 listing.has_holes = true;
             } else if name == INCOMPLETE {
                 listing.is_incomplete = true;
+            } else if name == SYNCED {
+                listing.has_evidence = true;
             } else if name == GAPS {
                 listing.has_gaps = true;
             } else if name == TXN_CHECKSUMS {

@@ -44,6 +44,7 @@ mod damage;
 mod ended_transactions;
 mod epoch_check;
 mod evicted_producers;
+mod evidence;
 mod flush;
 mod follower_append;
 mod freshness;
@@ -100,6 +101,7 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 pub use checked_read::{Copies, DamagedBatches};
 pub use checkpoints::ExpectedTruncation;
 pub(crate) use compaction_types::{CompactionError, DirtyRange};
+pub use evidence::SyncEvidence;
 pub(crate) use freshness::FRESH_MS;
 pub(crate) use future::FutureLog;
 use highwater_host::aside;
@@ -229,6 +231,9 @@ pub struct Log {
     has_unsynced_deletion: AtomicBool,
     /// See [`incomplete`].
     is_incomplete: AtomicBool,
+    /// Held for moments only, and no other lock is taken meanwhile. The [file](evidence) changes under the writer lock.
+    evidence: Mutex<SyncEvidence>,
+    was_opened_with_evidence: bool,
     /// The known [`holes`], in order of their offsets.
     holes: RwLock<Vec<holes::Hole>>,
     damage: checked_read::DamageList,

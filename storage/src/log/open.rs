@@ -35,7 +35,7 @@ use super::recovery_mark::{RECOVERY_MARK, RecoveryMark};
 use super::roll_clock::RollClock;
 use super::truncated_file::TruncatedFile;
 use super::txn_checksums::find_damaged_txn_indexes;
-use super::{Location, Log, NO_UNSTABLE_OFFSET, Rewrites, Writer};
+use super::{Location, Log, NO_UNSTABLE_OFFSET, Rewrites, SyncEvidence, Writer};
 use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
 use crate::errors::{ReadError, StorageError};
 use crate::leader_epoch_cache::LeaderEpochCache;
@@ -210,7 +210,7 @@ impl OpenLog {
         });
         let written_below = journaled.map_or(0, |last| last.next_offset);
         let epochs = (epochs, written_below.max(self.recovery_point));
-        let log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
+        let mut log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
         log.expire_recovered_producers(now_ms, expiration_ms);
         *log.start_file.lock() = start_file;
         log.rewriting.lock().txn_checksums = txn_checksums;
@@ -234,6 +234,7 @@ impl OpenLog {
             }
         }
         log.list_recovered_damage()?;
+        log.check_evidence()?;
         let flushed = if has_holes {
             // The recovery point must pass the holes, or the next crash would cost all records behind them.
             log.checkpoint_flushed_below(log.log_end_offset())
@@ -561,6 +562,8 @@ impl OpenLog {
             misses_file: AtomicBool::new(false),
             has_unsynced_deletion: AtomicBool::new(false),
             is_incomplete: AtomicBool::new(listing.is_incomplete),
+            evidence: Mutex::new(SyncEvidence::at_start(listing.has_evidence)),
+            was_opened_with_evidence: false,
             holes: RwLock::default(),
             damage: Default::default(),
             freshness: Default::default(),

@@ -34,6 +34,7 @@ struct Extent {
     /// The log start offset, if it lies inside a segment and so needs a checkpoint entry.
     start_offset: Option<i64>,
     end_offset: i64,
+    has_evidence: bool,
 }
 
 impl Extent {
@@ -42,6 +43,7 @@ impl Extent {
         Arc::ptr_eq(&self.segments, &earlier.segments)
             && self.epochs.entries() == earlier.epochs.entries()
             && self.start_offset == earlier.start_offset
+            && self.has_evidence == earlier.has_evidence
     }
 }
 
@@ -155,6 +157,7 @@ impl Log {
                 .has_start_inside_segment()
                 .then(|| self.log_start_offset()),
             end_offset: self.log_end_offset(),
+            has_evidence: self.evidence.lock().is_stored,
         }
     }
 

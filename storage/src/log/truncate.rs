@@ -302,6 +302,9 @@ impl Log {
             "truncating the whole log: dropping all segments"
         );
         check_spare_descriptors(&self.location().dir)?;
+        if offset < self.log_end_offset() {
+            self.void_evidence_for_loss()?;
+        }
         rewrites.truncations += 1;
         self.forget_mark(rewrites, &mut writer);
         let new = if offset == self.log_end_offset() && kept_at_ms.is_none() {

@@ -28,6 +28,8 @@ tags! {
     REMOVALS_TAG = 0x4859 in ["FetchResponse.PartitionData"];
     /// The offset below which a follower has to sync its log, if the response has records below it.
     FLUSH_TAG = 0x485A in ["FetchResponse.PartitionData"];
+    /// No `acks=all` batch in the response lies beyond the offset of [`FLUSH_TAG`], or is there without it. It is empty.
+    COVERED_TAG = 0x4860 in ["FetchResponse.PartitionData"];
     /// The offset below which a follower's log is synced, while it owes a sync. The fetch then acknowledges no more.
     SYNCED_TAG = 0x4857 in ["FetchRequest.FetchPartition"];
     /// The condition of a conditional append.
@@ -38,7 +40,7 @@ tags! {
     DELETIONS_TAG = 0x4858 in ["AlterPartitionRequest", "AlterPartitionResponse"];
     /// The log ends of a broker's replicas in partitions without a leader.
     LOG_ENDS_TAG = 0x4858 in ["BrokerHeartbeatRequest"];
-    /// Which part of each of those logs is intact.
+    /// Which part of each of those logs is intact, and whether it has synced what `acks=all` asked for.
     INTACT_TAG = 0x4859 in ["BrokerHeartbeatRequest"];
     /// A broker's log directories that are short of space.
     SHORTAGES_TAG = 0x485A in ["BrokerHeartbeatRequest"];
@@ -48,6 +50,8 @@ tags! {
     DEPOSED_TAG = 0x4857 in ["BrokerHeartbeatResponse"];
     /// Asks a broker to probe its disks, since one of the cluster's is slow and has to be compared. It is empty.
     PROBE_TAG = 0x4858 in ["BrokerHeartbeatResponse"];
+    /// The replicas that would be eligible leader replicas had they not crashed.
+    CRASHED_ELR_TAG = 0x4857 in ["PartitionRecord", "PartitionChangeRecord"];
     /// What the settings want for a topic that is created with fewer replicas, as text.
     WANTED_TAG = 0x4857 in ["CreatableTopic"];
     /// The history of the metadata log. It is empty in the request that asks for it.

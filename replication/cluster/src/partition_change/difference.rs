@@ -27,6 +27,7 @@ impl PartitionChangeBuilder<'_> {
             adding_replicas: changed(|it| &it.adding_replicas),
             eligible_leader_replicas: changed(|it| &it.eligible_leader_replicas),
             last_known_elr: changed(|it| &it.last_known_elr),
+            crashed_elr: changed(|it| &it.crashed_elr),
             ..unchanged.clone()
         };
         // Naming a leader, even the same one, raises the leader epoch.
@@ -35,6 +36,10 @@ impl PartitionChangeBuilder<'_> {
         }
         if next.recovering != before.recovering {
             record.leader_recovery_state = i8::from(next.recovering);
+        }
+        // Most changes would clear the list if they left it out.
+        if record != unchanged && !next.crashed_elr.is_empty() {
+            record.crashed_elr = Some(raw_ids(&next.crashed_elr));
         }
         // Partitions of Kafka 3.6 and earlier have no directories, which equals unassigned ones.
         let directories = before.replicas.iter().map(|id| before.directory_of(*id));

@@ -51,6 +51,8 @@ pub(crate) enum LastResort {
     Uncontested,
     /// This replica, which the caller has chosen by the logs.
     Chosen(BrokerId),
+    /// This replica, which a [witness](crate::witnesses) shows to have every `acks=all` record.
+    Vouched(BrokerId),
     /// This replica, which gets a usable directory since all have lost theirs. It leads with whatever its broker finds
     /// there, usually an empty log.
     BeginsAnew(BrokerId),
@@ -61,7 +63,7 @@ impl LastResort {
     pub(super) fn broker(self) -> Option<BrokerId> {
         match self {
             Self::Uncontested => None,
-            Self::Chosen(broker) | Self::BeginsAnew(broker) => Some(broker),
+            Self::Chosen(broker) | Self::Vouched(broker) | Self::BeginsAnew(broker) => Some(broker),
         }
     }
 }
@@ -72,6 +74,8 @@ pub(super) enum Elected {
     Nobody,
     /// A replica that has every committed record.
     Clean(BrokerId),
+    /// A replica that has every record that was acknowledged with `acks=all`.
+    Vouched(BrokerId),
     /// A replica that may lack some.
     Unclean(BrokerId),
 }
@@ -120,6 +124,9 @@ impl PartitionChangeBuilder<'_> {
         }
         if let Some(leader) = self.best_candidate() {
             return Elected::Clean(leader);
+        }
+        if let LastResort::Vouched(leader) = last_resort {
+            return Elected::Vouched(leader);
         }
         let uncontested = || {
             self.default_unclean_leader()
@@ -193,7 +200,7 @@ impl PartitionChangeBuilder<'_> {
     }
 
     /// The replicas whose logs may have to be compared before an unclean election. Empty when there
-    /// is no choice, or when one of the brokers does not report its logs. Fenced brokers are
+    /// is neither a choice nor a possible witness, or when one of the brokers does not report its logs. Fenced brokers are
     /// included, because the image cannot tell a dead one from one that is opening its logs.
     pub(crate) fn contenders(&self) -> Vec<BrokerId> {
         let contends = |broker: &&Arc<BrokerRegistration>| {
@@ -205,7 +212,8 @@ impl PartitionChangeBuilder<'_> {
         let replicas = self.next.replicas.iter();
         let registered = replicas.filter_map(|id| self.context.image.broker(*id));
         let brokers: Vec<_> = registered.filter(contends).collect();
-        if brokers.len() > 1 && brokers.iter().all(|broker| broker.reports_log_ends()) {
+        let is_open = brokers.len() > 1 || !self.next.crashed_elr.is_empty();
+        if is_open && brokers.iter().all(|broker| broker.reports_log_ends()) {
             brokers.iter().map(|broker| broker.id).collect()
         } else {
             Vec::new()

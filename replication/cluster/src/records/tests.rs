@@ -163,11 +163,11 @@ prop_compose! {
         (partition_id, leader, leader_epoch, partition_epoch) in any::<(i32, i32, i32, i32)>(), topic_id in uuid(),
         (replicas, isr, removing_replicas, adding_replicas) in (ids(), ids(), ids(), ids()),
         leader_recovery_state: i8, directories in prop::collection::vec(uuid(), 0..4),
-        (eligible_leader_replicas, last_known_elr) in (maybe_ids(), maybe_ids()),
+        (eligible_leader_replicas, last_known_elr, crashed_elr) in (maybe_ids(), maybe_ids(), maybe_ids()),
     ) -> PartitionRecord {
         PartitionRecord {
             partition_id, topic_id, replicas, isr, removing_replicas, adding_replicas, leader, leader_recovery_state,
-            leader_epoch, partition_epoch, directories, eligible_leader_replicas, last_known_elr,
+            leader_epoch, partition_epoch, directories, eligible_leader_replicas, last_known_elr, crashed_elr,
         }
     }
 }
@@ -177,11 +177,11 @@ prop_compose! {
         (partition_id, leader) in any::<(i32, i32)>(), topic_id in uuid(), leader_recovery_state: i8,
         (isr, replicas, removing_replicas, adding_replicas) in (maybe_ids(), maybe_ids(), maybe_ids(), maybe_ids()),
         directories in prop::option::of(prop::collection::vec(uuid(), 0..4)),
-        (eligible_leader_replicas, last_known_elr) in (maybe_ids(), maybe_ids()),
+        (eligible_leader_replicas, last_known_elr, crashed_elr) in (maybe_ids(), maybe_ids(), maybe_ids()),
     ) -> PartitionChangeRecord {
         PartitionChangeRecord {
             partition_id, topic_id, isr, leader, replicas, removing_replicas, adding_replicas, leader_recovery_state,
-            directories, eligible_leader_replicas, last_known_elr,
+            directories, eligible_leader_replicas, last_known_elr, crashed_elr,
         }
     }
 }

@@ -4,8 +4,9 @@ mod holes;
 mod logged;
 mod rebuilt;
 mod sessions;
+mod witnesses;
 
-use highwater_types::LeaderEpoch;
+use highwater_types::{BrokerEpoch, LeaderEpoch};
 
 use super::super::ClusterDelta;
 use super::super::elect_leaders::{ElectionType, elect_leaders};
@@ -14,6 +15,7 @@ use super::super::liveness::{BrokerLiveness, LivenessConfig};
 use super::super::log_ends::{
     LogEnd, LogEndReport, decode_reports, encode_reports, log_ends_feature,
 };
+use super::super::records::FeatureRange;
 use super::super::registration::register_broker;
 use super::super::risky_elections::{Risk, risky_elections};
 use super::super::unclean_recovery::{RecoveryPass, UncleanRecovery};
@@ -33,6 +35,8 @@ fn up_to(offset: i64) -> Option<LogEnd> {
 }
 
 struct Scene {
+    /// What the brokers register with, beside Kafka's features.
+    features: Vec<FeatureRange>,
     image: ClusterImage,
     recovery: UncleanRecovery,
     liveness: BrokerLiveness,
@@ -40,7 +44,16 @@ struct Scene {
 
 impl Scene {
     fn new(replicas: &[i32], configs: &[(&str, &str)]) -> Self {
+        Self::with_features(vec![log_ends_feature()], replicas, configs)
+    }
+
+    fn with_features(
+        features: Vec<FeatureRange>,
+        replicas: &[i32],
+        configs: &[(&str, &str)],
+    ) -> Self {
         let mut scene = Self {
+            features,
             image: cluster_of(&[]),
             recovery: UncleanRecovery::default(),
             liveness: liveness::idle(&cluster_of(&[])),
@@ -74,10 +87,16 @@ impl Scene {
 
     /// A new run of the broker registers after a crash, and begins to open its logs.
     fn register(&mut self, id: i32) {
+        self.register_after(id, None);
+    }
+
+    /// The same on a disk that says that the run `stopped` has stopped cleanly.
+    fn register_after(&mut self, id: i32, stopped: Option<BrokerEpoch>) {
         let image = &self.image;
         let mut request = registration::request(id);
         request.incarnation_id = Uuid::from_u128(image.offset() as u128);
-        request.features.push(log_ends_feature());
+        request.features.extend(self.features.clone());
+        request.previous_broker_epoch = stopped;
         let registered = register_broker(image, &RULES, &liveness::idle(image), request, 0);
         self.image = apply(image, &registered.unwrap().0);
     }
@@ -105,6 +124,7 @@ impl Scene {
                 None => Intact::Unknown,
             },
             end,
+            is_synced: false,
         }
     }
 

@@ -59,22 +59,9 @@ pub(super) fn append(
     fetched: &FetchedRecords,
     starts_in_gaps: &[(LeaderEpoch, i64)],
 ) -> Result<FollowerAppend, FollowError> {
-    let appended = partition.append_as_follower(
-        sent,
-        &fetched.records,
-        starts_in_gaps,
-        fetched.high_watermark,
-        fetched.log_start_offset,
-        clock::now_ms(),
-    );
-    if let Ok(appended) = &appended
-        && appended.log_end_offset < fetched.high_watermark
-    {
+    let appended = partition.append_as_follower(sent, fetched, starts_in_gaps, clock::now_ms())?;
+    if appended.log_end_offset < fetched.high_watermark {
         partition.on_backlog_copied(appended.size_bytes);
     }
-    // An append that fails may have written some of the records.
-    if let Some(offset) = fetched.flush_offset {
-        partition.log().owe_flush_for_acks_all(offset);
-    }
-    appended
+    Ok(appended)
 }

@@ -96,6 +96,7 @@ impl Leader {
                     records,
                     removals: read.removals,
                     flush_offset: read.flush_offset,
+                    covers_acks_all: read.covers_acks_all,
                 })
             }
             Err(error) => Err(leader_error(&error)),
@@ -152,6 +153,7 @@ impl Leader {
                 records: Bytes::new(),
                 removals: None,
                 flush_offset: None,
+                covers_acks_all: false,
             }),
         };
         self.position(&key).map(|_| fetched).into_iter().collect()

@@ -55,6 +55,7 @@ impl Partition {
             follower_ends: follower_ends.flatten().unwrap_or_default(),
             log_end_offset: Some(log.log_end_offset()),
             obstacle,
+            is_synced: log.has_evidence(),
             throttle: is_throttled
                 .load(Relaxed)
                 .then(|| throttle.rate())

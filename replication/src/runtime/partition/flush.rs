@@ -40,7 +40,7 @@ impl Partition {
     /// Hands this partition to the flush threads of its log directory, without waiting for the
     /// flush.
     fn queue_for_flush(self: &Arc<Self>) {
-        if self.log.fits_journal() {
+        if self.log.fits_journal() && !self.log.is_evidence_due() {
             (self.context.rounds).push(self.log.log_dir(), Arc::<Self>::clone(self));
         } else {
             self.queue_for_own_sync();
@@ -159,7 +159,7 @@ impl Flushable for Partition {
         );
         self.flushing.lock().is_wanted = false;
         self.release_journal_if_due();
-        if let Err(error) = self.log.flush_owed() {
+        if let Err(error) = (self.log.flush_owed()).and_then(|()| self.log.flush_evidence()) {
             self.on_flush_error(error);
             return false;
         }

@@ -147,7 +147,7 @@ impl Partition {
         self.log.accept_holes_below(hole.end);
     }
 
-    /// Appends the `records` that the leader returned for the fetch at `sent`, adopts the leader's
+    /// Appends the records that the leader returned for the fetch at `sent`, adopts the leader's
     /// high watermark and log start offset, and wakes the consumers that wait. A flush that
     /// is owed is left to the caller. `starts_in_gaps` lists, in ascending order,
     /// the leader epochs that begin at offsets which compaction has removed.
@@ -157,12 +157,11 @@ impl Partition {
     pub(in crate::runtime) fn append_as_follower(
         &self,
         sent: FetchPosition,
-        records: &Bytes,
+        fetched: &FetchedRecords,
         starts_in_gaps: &[(LeaderEpoch, i64)],
-        leader_high_watermark: i64,
-        leader_log_start_offset: i64,
         now_ms: i64,
     ) -> Result<FollowerAppend, FollowError> {
+        let (records, leader_log_start_offset) = (&fetched.records, fetched.log_start_offset);
         let (appended, moved_to) = {
             let _role = self.follow_in(sent.leader_epoch)?;
             if sent.fetch_offset != self.log.log_end_offset() {
@@ -185,8 +184,8 @@ impl Partition {
             // the records below the leader's log start may differ from those that the leader had.
             follow_log_start()?;
             // Both also move if the append fails: on a full disk, that is how space is freed.
-            let appended = self.append_records(sent.leader_epoch, records, starts_in_gaps, now_ms);
-            let next = follower_high_watermark(leader_high_watermark, self.offsets());
+            let appended = self.append_records(sent.leader_epoch, fetched, starts_in_gaps, now_ms);
+            let next = follower_high_watermark(fetched.high_watermark, self.offsets());
             if next != self.log.high_watermark() {
                 self.log.set_high_watermark(next);
             }
@@ -228,17 +227,18 @@ impl Partition {
         }
     }
 
-    /// Writes fetched `records`, maybe none, to the log without a flush. Batches of epochs after
+    /// Writes the `fetched` records, maybe none, to the log, and notes the flush that they need. Batches of epochs after
     /// `leader_epoch` are left out. `starts_in_gaps` are the epochs, with their start offsets, that
     /// begin at offsets which compaction has removed. Needs the role lock.
     fn append_records(
         &self,
         leader_epoch: LeaderEpoch,
-        records: &Bytes,
+        fetched: &FetchedRecords,
         starts_in_gaps: &[(LeaderEpoch, i64)],
         now_ms: i64,
     ) -> Result<FollowerAppend, FollowError> {
         debug_assert!(self.role.is_locked(), "the role lock is held");
+        let (log, records) = (&self.log, &fetched.records);
         if records.is_empty() {
             return Ok(FollowerAppend {
                 log_end_offset: self.log.log_end_offset(),
@@ -246,9 +246,19 @@ impl Partition {
                 size_bytes: 0,
             });
         }
-        let info = self
-            .log
-            .append_as_follower(records, starts_in_gaps, leader_epoch, now_ms)?;
+        let is_covered = fetched.covers_acks_all && log.config().highwater_flush_acks_all;
+        if !is_covered {
+            log.void_evidence()?;
+        }
+        let appended = log.append_as_follower(records, starts_in_gaps, leader_epoch, now_ms);
+        // An append that fails may have written some of the records.
+        if let Some(offset) = fetched.flush_offset {
+            log.owe_flush_for_acks_all(offset);
+        }
+        if is_covered && !log.covers_acks_all() {
+            log.cover_all();
+        }
+        let info = appended?;
         let last_epoch = (info.size_bytes > 0)
             .then(|| self.log.latest_epoch())
             .flatten();

@@ -99,7 +99,8 @@ impl Partition {
             self.note_follower(replica, found.checked_in, follower.answered_ms);
         }
         read.removals = LeaderRemovals::with_restored(removals, self.log.restored_offset());
-        // Sampled after the read, so that it covers each batch that was read.
+        // Sampled after the read, so that they cover each batch that was read.
+        read.covers_acks_all = read.records_bytes() > 0 && self.log.covers_acks_all();
         let owed = self.log.flush_owed_offset();
         read.flush_offset = (read.records.is_some() && fetch.fetch_offset < owed).then_some(owed);
         // Sampled after the acknowledgement, which may have moved the high watermark. They may lie

@@ -247,10 +247,8 @@ impl Partition {
     ) -> Result<FetcherChange, PartitionError> {
         let (change, deferred) = {
             let mut role = aside::lock(&self.role);
-            if next.leader == Some(self.context.local_broker())
-                && next.partition_epoch >= role.replica.partition_epoch()
-            {
-                self.end_unfinished_copy().inspect_err(|_| {
+            if next.partition_epoch >= role.replica.partition_epoch() {
+                self.prepare_log_for(&next).inspect_err(|_| {
                     role.replica.on_removed();
                     self.publish(&mut role);
                 })?;
@@ -263,6 +261,20 @@ impl Partition {
         self.finish(deferred);
         self.maybe_append_behind_hole();
         Ok(change)
+    }
+
+    /// Changes the log's files as the role in `next` needs. Needs the role lock.
+    fn prepare_log_for(&self, next: &Leadership) -> Result<(), PartitionError> {
+        let own = self.context.local_broker();
+        if next.leader == Some(own) {
+            self.end_unfinished_copy()?;
+        }
+        // What the log has not synced can be committed from now on. Without a leader, the evidence is still needed.
+        if next.leader.is_some() && !self.log.config().highwater_flush_acks_all {
+            self.log.void_evidence()?;
+        }
+        self.log.set_in_isr(next.isr.contains(&own));
+        Ok(())
     }
 
     /// The part of [`become_as`](Self::become_as) under the role lock: runs the state machine,
@@ -290,7 +302,7 @@ impl Partition {
         | RoleChange::Follower { is_new_epoch: true } = change
         {
             // After a start or an election, nobody knows with which `acks` the unsynced batches were written.
-            self.log.owe_flush_for_acks_all(offsets.log_end_offset);
+            self.log.cover_all();
         }
         let (fetcher, deferred) = match change {
             RoleChange::Unchanged => return Ok((FetcherChange::None, DeferredEffects::default())),
@@ -388,7 +400,11 @@ impl Partition {
             let mut role = aside::lock(&self.role);
             let leader_config = leader_config(&settings);
             self.note_settings(&settings);
+            let has_synced = self.log.config().highwater_flush_acks_all;
             self.log.set_config(settings);
+            if !has_synced {
+                self.log.cover_all();
+            }
             let offsets = self.offsets();
             let effects = self
                 .context
@@ -483,7 +499,7 @@ impl Partition {
     pub(super) fn finish(self: &Arc<Self>, deferred: DeferredEffects) {
         if deferred.wake_all {
             self.wake_all();
-            if deferred.flush {
+            if deferred.flush || self.log.is_evidence_due() {
                 self.flush_soon();
             }
         } else if let Some(high_watermark) = deferred.high_watermark {

@@ -14,6 +14,7 @@ use crate::state::isr::IsrProposal;
 
 mod at_end;
 mod deleting;
+mod evidence;
 mod flushing;
 mod following;
 mod holes;

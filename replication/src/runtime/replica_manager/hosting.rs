@@ -216,7 +216,11 @@ impl ReplicaManager {
             // The broker's defaults may have changed while the log was recovered.
             None => log.set_config(settings.clone()),
         }
-        if new.is_some() && settings.highwater_flush_acks_all {
+        if let Some(partition) = new.filter(|_| settings.highwater_flush_acks_all) {
+            // Now, so that the first sync of the directory covers it.
+            log.set_in_isr(partition.isr.contains(&self.local_broker()));
+            log.cover_all();
+            log.store_evidence();
             self.new_logs.add(&log);
         }
         let context = Arc::clone(&self.context);

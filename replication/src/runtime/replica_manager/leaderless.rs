@@ -76,9 +76,8 @@ impl Leaderless {
         let report = |((topic_id, partition), partition_epoch)| {
             let topic = hosted.load().by_id.get(&topic_id).cloned()?;
             let replica = topic.hosted(partition);
-            let (end, intact) = replica.map_or((None, Intact::Unknown), |replica| {
-                (Some(log_end(replica.log())), intact(replica.log()))
-            });
+            let log = replica.as_ref().map(|replica| &**replica.log());
+            let (end, intact) = (log.map(log_end), log.map_or(Intact::Unknown, intact));
             let name = TopicPartition::new(topic.name.clone(), partition);
             let is_known =
                 end.is_some() || (logs.unusable_dirs().is_empty() && !logs.lies_here(&name));
@@ -88,6 +87,7 @@ impl Leaderless {
                 partition_epoch,
                 end,
                 intact,
+                is_synced: log.is_some_and(Log::has_evidence),
             };
             is_known.then_some(report)
         };
@@ -136,11 +136,11 @@ fn log_end(log: &Log) -> LogEnd {
 
 /// The part of `log` that lacks nothing.
 fn intact(log: &Log) -> Intact {
-    if log.outdated_log().is_some() || log.is_incomplete() {
-        Intact::Unknown
-    } else if log.first_hole().is_none() {
+    if log.is_whole() {
         let log_start_offset = log.log_start_offset();
         Intact::Whole { log_start_offset }
+    } else if log.outdated_log().is_some() || log.is_incomplete() {
+        Intact::Unknown
     } else if let Some(last) = log.hole_before_intact_tail() {
         let end = end_at(log, log.log_end_offset());
         Intact::BehindHoles { last, end }

@@ -10,6 +10,8 @@ use crate::cluster::image::{ClusterImage, PartitionImage};
 use crate::cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use crate::runtime::topic_settings::warn_of_unusable;
 
+const PARTITIONS_PER_LINE: usize = 100;
+
 impl ReplicaManager {
     /// Opens the logs in the log directories, hosts what `image` assigns to this broker, and sets
     /// the other logs aside.
@@ -70,6 +72,25 @@ impl ReplicaManager {
             self.host(image, topic, &all, now_ms, None);
         }
         self.clean_up_moves();
+    }
+
+    /// Warns of the partitions that this broker leads right after a crash, as only a cluster's only broker does, unless
+    /// their logs are known to have synced what `acks=all` asked for. `stored` is as for [`Self::load`].
+    pub fn warn_of_unsynced_leaders(&self, stored: &ClusterImage) {
+        let last_run = stored.broker(self.local_broker());
+        let is_believed = last_run.is_some_and(|run| run.keeps_sync_evidence());
+        let unsynced = self.partitions_where(|partition| {
+            let is_synced = is_believed && partition.log().was_opened_with_evidence();
+            partition.view().is_leader() && !is_synced
+        });
+        let names = Vec::from_iter(unsynced.iter().map(|it| it.topic_partition().to_string()));
+        for names in names.chunks(PARTITIONS_PER_LINE) {
+            tracing::warn!(
+                partitions = %names.join(","),
+                "an election may have lost records: the only broker did not stop cleanly, and these logs are not known \
+                 to have synced what was acknowledged; if its machine went down, unsynced records are gone"
+            );
+        }
     }
 
     /// Whether the image assigns the partition of a log to this broker.

@@ -174,6 +174,7 @@ pub(crate) fn reasons_and_remedies(
     let mut sentences = advice::by_reason(topic, &advice::troubled(&partitions));
     match trouble {
         Trouble::NoLeader => {
+            sentences.extend(advice::of_witnesses(&partitions));
             let stuck = partitions
                 .iter()
                 .filter(|partition| advice::needs_election(partition));

@@ -396,7 +396,8 @@ impl Copies {
                 node,
                 log,
                 is_absent,
-                is_waited_out: away_ms + LATE_IMAGE_MS >= Timing::of_seed().unclean_recovery_ms,
+                is_waited_out: away_ms + LATE_IMAGE_MS >= Timing::of_seed().unclean_recovery_ms
+                    || (!state.recovering && !image.has_online_directory(id, state)),
                 is_fenced: is_stopping || (is_fenced && (is_requested || has_served)),
                 is_last_leader: before.leader == Some(id) || before.last_known_elr.contains(&id),
             }

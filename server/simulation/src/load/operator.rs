@@ -62,12 +62,17 @@ async fn waiting_for_election(client: &mut Client) -> BTreeSet<(&'static str, i3
     ];
     let names = context.topics.iter().map(|topic| topic.name);
     for name in names.chain(others).chain(INTERNAL_TOPICS) {
-        let is_exposed = damaged
-            >= context
-                .topic(name)
-                .map_or(DEFAULT_MIN_INSYNC_REPLICAS, |topic| {
-                    topic.min_insync_replicas.min(topic.replicas)
-                });
+        let topic = context.topic(name);
+        // A power cut costs a replica that syncs nothing that an election needs.
+        let harmed = if topic.is_none_or(|topic| topic.syncs_acks_all()) {
+            context.exposure.nodes_without_synced().len()
+        } else {
+            damaged
+        };
+        let is_exposed = harmed
+            >= topic.map_or(DEFAULT_MIN_INSYNC_REPLICAS, |topic| {
+                topic.min_insync_replicas.min(topic.replicas)
+            });
         let topics = metadata
             .topics
             .iter()

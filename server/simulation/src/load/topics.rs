@@ -31,6 +31,8 @@ pub(super) const TUNABLE_SETTINGS: &[(&str, &[&str])] = &[
     ("min.cleanable.dirty.ratio", &["0.01", "0.3"]),
 ];
 
+const NO_SYNCS: (&str, &str) = ("highwater.flush.acks.all", "false");
+
 /// How every incarnation of a topic is created.
 #[derive(Debug)]
 pub(super) struct Topic {
@@ -110,6 +112,10 @@ pub(super) fn draw(rng: &mut Rng, plan: &Plan) -> Vec<Arc<Topic>> {
 }
 
 impl Topic {
+    pub(super) fn syncs_acks_all(&self) -> bool {
+        self.flushing != Some(NO_SYNCS)
+    }
+
     fn draw(rng: &mut Rng, name: &'static str, is_transient: bool, cleanup: Cleanup) -> Self {
         let (replicas, min_insync_replicas) = match rng.u32(..16) {
             0 => (1, 1),
@@ -137,7 +143,7 @@ impl Topic {
             backdated_until_ms: simulation_machine::now_ms() + rng.u64(3000..25_000),
             flushing: match rng.u32(..8) {
                 0 => Some(("flush.messages", "1")),
-                1 => Some(("highwater.flush.acks.all", "false")),
+                1 => Some(NO_SYNCS),
                 _ => None,
             },
             // Nothing else truncates what has been compacted.

@@ -68,6 +68,8 @@ pub(super) fn rebuild(source: &Metadata, lost_data: &BTreeSet<i32>) -> anyhow::R
     records.retain_mut(|record| {
         match record {
             MetadataRecord::Partition(partition) => {
+                // More may have been committed after the copy was made.
+                is_changed |= partition.crashed_elr.take().is_some();
                 is_changed |= match contenders(&source.image, partition) {
                     Some(contenders) => leave_to_election(partition, &contenders, lost_data),
                     None => demote(partition, lost_data),

@@ -8,6 +8,7 @@ mod derived_state;
 mod disk_full;
 mod epochs;
 mod evicted_producers;
+mod evidence;
 mod failed_flush;
 mod floor;
 mod full_index;

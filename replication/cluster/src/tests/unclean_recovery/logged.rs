@@ -62,15 +62,6 @@ fn an_only_replica_counts_after_a_crash() {
     scene.image = without_elr(&scene.image);
     scene.register(1);
     assert_eq!(risks(&mut scene, back), [(1, Risk::StopUnknown)]);
-
-    for (was_clean, wanted) in [(true, vec![]), (false, vec![(1, Risk::LoneBrokerCrashed)])] {
-        let start = |scene: &mut Scene| {
-            let request = registration::request(1);
-            let registered = register_lone_broker(&scene.image, &RULES, request, was_clean);
-            scene.image = apply(&scene.image, &registered.unwrap().0);
-        };
-        assert_eq!(risks(&mut Scene::new(&[1], &[]), start), wanted);
-    }
 }
 
 #[test]

@@ -193,6 +193,7 @@ fn records(records: Bytes) -> FetchedRecords {
         records,
         removals: None,
         flush_offset: None,
+        covers_acks_all: false,
     }
 }
 

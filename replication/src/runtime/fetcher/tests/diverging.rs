@@ -1,6 +1,7 @@
 //! Logs that are no prefix of the leader's.
 
 use super::*;
+use crate::runtime::testing::answer_with;
 
 /// Appends to a partition as a follower, whoever leads: the log is then what these batches make.
 fn write(fixture: &Fixture, batches: &[(i64, i32, usize)]) {
@@ -13,9 +14,10 @@ fn write(fixture: &Fixture, batches: &[(i64, i32, usize)]) {
             last_fetched_epoch: None,
         };
         let records = batch(*base_offset, *epoch, *records);
-        let appended = fixture
-            .partition
-            .append_as_follower(sent, &records, &[], 0, 0, NOW_MS);
+        let appended =
+            fixture
+                .partition
+                .append_as_follower(sent, &answer_with(records, 0, 0), &[], NOW_MS);
         assert!(appended.is_ok());
     }
 }
@@ -142,6 +144,7 @@ async fn a_high_watermark_beside_a_divergence_is_not_taken() {
         records: Bytes::new(),
         removals: None,
         flush_offset: None,
+        covers_acks_all: false,
     }));
     pair.answer_next(Err(LeaderError::Other(56)));
     pair.follow(2);
@@ -166,7 +169,8 @@ async fn what_the_leader_has_deleted_goes_before_its_records_are_appended() {
     // A refused append shows what happened before it.
     let mut damaged = batch(8, 3, 1).to_vec();
     *damaged.last_mut().expect("a batch") ^= 1;
-    let appended = partition.append_as_follower(sent, &damaged.into(), &[], 9, 8, NOW_MS);
+    let appended =
+        partition.append_as_follower(sent, &answer_with(damaged.into(), 9, 8), &[], NOW_MS);
     assert!(appended.is_err());
     assert_eq!(partition.log().log_start_offset(), 8);
 }
@@ -186,6 +190,7 @@ async fn batches_behind_a_gap_wait_until_the_leader_has_told_where_their_epochs_
             records: batch(12, 3, 3),
             removals: None,
             flush_offset: None,
+            covers_acks_all: false,
         }));
     };
     // The leader does not know yet that it leads, so it tells no epoch's end.

@@ -167,6 +167,7 @@ async fn damaged_records_are_fetched_again() {
         records: damaged.into(),
         removals: None,
         flush_offset: None,
+        covers_acks_all: false,
     }));
     pair.follow(1);
     pair.catch_up().await;
@@ -188,6 +189,7 @@ async fn records_that_do_not_fit_fail_the_partition_until_the_next_epoch() {
         records: batch(1, 1, 2),
         removals: None,
         flush_offset: None,
+        covers_acks_all: false,
     }));
     pair.until(|| pair.fetchers.summary().failed_partitions == 1)
         .await;

@@ -12,6 +12,7 @@ use crate::runtime::BoxFuture;
 use crate::runtime::alter_partition::{
     AlterPartition, AlterPartitionChannel, AlterPartitionChannelError, AlteredPartitionResponse,
 };
+use crate::runtime::testing::answer_with;
 
 type Answer = Result<Option<Vec<bool>>, AlterPartitionChannelError>;
 
@@ -44,10 +45,8 @@ fn follower(high_watermark: i64, log_start: i64) -> Fixture {
     let records = [batch(0, 1, 5), batch(5, 2, 5)].concat().into();
     let appended = partition.append_as_follower(
         state.position(),
-        &records,
+        &answer_with(records, high_watermark, log_start),
         &[],
-        high_watermark,
-        log_start,
         NOW_MS,
     );
     appended.expect("appended");

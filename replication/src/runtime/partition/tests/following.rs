@@ -1,6 +1,7 @@
 //! A partition that follows.
 
 use super::*;
+use crate::runtime::testing::answer_with;
 use crate::state::follower::FetchPosition;
 
 const EPOCH: LeaderEpoch = LeaderEpoch(1);
@@ -33,10 +34,8 @@ fn append(
 ) -> Result<FollowerAppend, FollowError> {
     fixture.partition.append_as_follower(
         position,
-        records,
+        &answer_with(records.clone(), high_watermark, log_start_offset),
         &[],
-        high_watermark,
-        log_start_offset,
         NOW_MS,
     )
 }

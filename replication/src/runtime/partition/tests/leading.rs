@@ -22,7 +22,7 @@ fn accepted(proposal: &IsrProposal) -> AlteredPartition {
 fn set_min_insync_replicas(fixture: &Fixture, min_insync_replicas: i32) {
     let config = LogConfig {
         min_insync_replicas,
-        ..LogConfig::default()
+        ..LogConfig::clone(&fixture.partition.log().config())
     };
     fixture.partition.set_topic_settings(config);
 }

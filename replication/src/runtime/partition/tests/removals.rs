@@ -119,12 +119,13 @@ impl Trio {
             records: read.unwrap().records,
             removals: Some(told.unwrap()),
             flush_offset: None,
+            covers_acks_all: false,
         };
         let preparation = follower.on_leader_removals(sent, &answer, |_, _| self.is_short_of_space);
         assert!(preparation.is_none_or(|it| follower.prepare(sent, it).unwrap()));
         if preparation.is_none_or(|it| it.keeps_answer()) {
             follower
-                .append_as_follower(sent, &answer.records, &[], answer.high_watermark, 0, NOW_MS)
+                .append_as_follower(sent, &answer, &[], NOW_MS)
                 .unwrap();
         }
         fetch_offset < log.log_end_offset()
@@ -431,6 +432,7 @@ fn a_member_of_the_isr_that_copies_anew_keeps_its_old_log_on_a_full_disk() {
             records: Default::default(),
             removals,
             flush_offset: None,
+            covers_acks_all: false,
         };
         let preparation = follower.on_leader_removals(sent, &answer, |_, _| is_full);
         preparation.is_none_or(|it| follower.prepare(sent, it).unwrap())

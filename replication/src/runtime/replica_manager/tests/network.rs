@@ -164,6 +164,7 @@ impl Link {
             records: read.records.map_or_else(Bytes::new, |read| read.records),
             removals: read.removals,
             flush_offset: read.flush_offset,
+            covers_acks_all: read.covers_acks_all,
         })
     }
 

@@ -192,6 +192,7 @@ impl RunningBroker {
     ) -> Result<(), StartError> {
         let broker = &self.broker;
         let id = broker.controller.broker_id();
+        let has_crashed = !registration.last_stop_was_clean;
         let entering = Membership::enter(broker, current, registration, self.metadata.controller());
         let membership = self.membership.insert(entering.await?);
         let image = membership.until_caught_up(broker).await?;
@@ -204,6 +205,9 @@ impl RunningBroker {
         broker.authorizer.on_metadata_loaded();
         warn_of_outranked_settings(&broker.config, &image);
         broker.replicas.load(stored, &image, now_ms());
+        if has_crashed {
+            broker.replicas.warn_of_unsynced_leaders(stored);
+        }
         broker.share_coordinator.on_start(&image, id);
         broker.groups.on_start(&image, id);
         broker.transactions.on_start(&image, id);

@@ -18,7 +18,7 @@ use highwater_groups::replicated_log::ReplicatedOffsetsLog;
 use highwater_host::clock::now_ms;
 use highwater_host::{clock, fs, random};
 use highwater_network::{Listener, ListenerKind, NetworkSettings};
-use highwater_replication::cluster::log_ends::log_ends_feature;
+use highwater_replication::cluster::log_ends::{log_ends_feature, sync_evidence_feature};
 use highwater_replication::cluster::records::Endpoint;
 use highwater_replication::cluster::registration::{
     BrokerRegistrationRequest, ControllerRegistrationRequest, incarnation_id,
@@ -125,7 +125,11 @@ pub(super) fn registration(
             cluster_id: cluster_id.to_owned(),
             incarnation_id: incarnation_id(random::uuid(), place),
             end_points,
-            features: [supported_features(), vec![log_ends_feature()]].concat(),
+            features: [
+                supported_features(),
+                vec![log_ends_feature(), sync_evidence_feature()],
+            ]
+            .concat(),
             rack: config.broker_rack.clone(),
             log_dirs: directory_ids.iter().map(|id| id.0).collect(),
             previous_broker_epoch: previous.map(BrokerEpoch),

@@ -176,6 +176,8 @@ fn state_of(
         .replicas
         .iter()
         .filter(|id| rules.is_observer(**id));
+    let has_crashed = (partition.crashed_elr).contains(&broker.controller.broker_id());
+    let condition = broker.replicas.condition(topic.id, number);
     let mut state = PartitionState {
         number,
         leader: partition.leader.map(|id| id.0),
@@ -189,7 +191,7 @@ fn state_of(
         eligible: ids(&partition.eligible_leader_replicas),
         last_known: ids(&partition.last_known_elr),
         absent_ms: BTreeMap::new(),
-        own: broker.replicas.condition(topic.id, number).map(own_replica),
+        own: condition.map(|condition| own_replica(condition, has_crashed)),
     };
     for BrokerId(id) in absent(partition) {
         let key = (topic.id.0.as_u128(), number, id);
@@ -207,11 +209,12 @@ fn state_of(
     state
 }
 
-fn own_replica(condition: Condition) -> OwnReplica {
+fn own_replica(condition: Condition, has_crashed: bool) -> OwnReplica {
     let follower_ends = condition.follower_ends.into_iter();
     OwnReplica {
         log_end: condition.log_end_offset,
         high_watermark: condition.high_watermark,
+        is_witness: has_crashed && condition.is_synced,
         without_copy: match &condition.obstacle {
             Some(Obstacle::Damaged(damage)) if damage.copies == Copies::None => {
                 Some(damage.offsets.clone())

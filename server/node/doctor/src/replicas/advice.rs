@@ -245,7 +245,38 @@ pub(crate) fn needs_election(partition: &PartitionReplicas) -> bool {
             Some(ReplicaReason::LogFailed | ReplicaReason::DiskHangs)
         )
     };
-    running.clone().any(can_lead) && !running.any(has_complete_log)
+    running.clone().any(can_lead)
+        && !running.any(has_complete_log)
+        && logs_that_witness_lacks(partition) != Some(0)
+}
+
+/// How many more replicas have to run for an election that relies on a witness; `None` if no witness runs.
+fn logs_that_witness_lacks(partition: &PartitionReplicas) -> Option<usize> {
+    let voters = (partition.replicas.iter()).filter(|status| status.role != ReplicaRole::Observer);
+    let (sound, others): (Vec<_>, Vec<_>) = voters.partition(|status| status.reason.is_none());
+    let has_witness = sound.iter().any(|status| status.more.is_witness);
+    let may_lack = partition.min_insync_replicas?.saturating_sub(1);
+    has_witness.then(|| others.len().saturating_sub(may_lack))
+}
+
+/// What those of the leaderless `partitions` wait for in which a replica has crashed with a synced log.
+pub(crate) fn of_witnesses(partitions: &[&PartitionReplicas]) -> Sentences {
+    let lacking = partitions
+        .iter()
+        .filter_map(|it| logs_that_witness_lacks(it));
+    let sentence = |are_enough| {
+        let text = if are_enough {
+            "A running replica has crashed, but had synced its log. The controller elects a leader with every record \
+             written with acks=all, once it has waited unclean.recovery.timeout.ms for the brokers that are down. If \
+             this lasts, read the log of the active controller."
+        } else {
+            "A running replica has crashed, but had synced its log. Since a restored snapshot of a disk looks the \
+             same, the controller elects a leader only once fewer than min.insync.replicas replicas are missing."
+        };
+        (Part::Remedy, text.to_owned())
+    };
+    let cases = BTreeSet::from_iter(lacking.map(|logs| logs == 0));
+    cases.into_iter().map(sentence).collect()
 }
 
 /// For a finding that has had no room for all that is affected.

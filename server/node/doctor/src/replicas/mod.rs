@@ -59,6 +59,8 @@ pub(crate) struct More {
     pub(crate) away_ms: u64,
     /// It was in sync last, but may have lost records since.
     pub(crate) is_last_known: bool,
+    /// It would be eligible had it not crashed, and has synced what `acks=all` asked for.
+    pub(crate) is_witness: bool,
     /// A reassignment takes it away.
     pub(crate) is_leaving: bool,
     pub(crate) is_throttled: bool,
@@ -311,6 +313,7 @@ impl Partition<'_> {
                     && (has_to_keep_up || hindrance.is_some()),
                 away_ms: away_ms.unwrap_or(0),
                 is_last_known: self.state.last_known.contains(&broker),
+                is_witness: own.is_some_and(|own| own.is_witness),
                 is_leaving,
                 is_cut_off: hindrance
                     .is_some_and(|hindrance| hindrance.kind == HindranceKind::FetchFails),

@@ -186,6 +186,19 @@ fn no_election_is_offered_while_a_running_broker_has_the_complete_log() {
 }
 
 #[test]
+fn no_election_is_offered_while_a_witness_only_waits_for_the_timeout() {
+    let mut world = World::new();
+    (world.state.leader, world.state.isr, world.state.eligible) = (None, vec![], vec![1]);
+    world.stop(1, 10_000);
+    let says = |world: &World, text| world.findings()[0].change.contains(text);
+    assert!(says(&world, "--election-type unclean") && !says(&world, "had synced"));
+    world.own.get_mut(&2).unwrap().is_witness = true;
+    assert!(says(&world, "unclean.recovery.timeout.ms") && !says(&world, "--election-type"));
+    world.stop(3, 10_000);
+    assert!(says(&world, "fewer than min.insync.replicas") && says(&world, "--election-type"));
+}
+
+#[test]
 fn brokers_that_only_the_doctor_cannot_reach_are_not_missing() {
     let mut world = World::new();
     world.state.isr = vec![1];

@@ -9,7 +9,7 @@ use highwater_replication::runtime::leader_endpoint::{
 use highwater_replication::state::follower::LeaderError;
 use highwater_replication::state::removals::LeaderRemovals;
 use highwater_replication::state::truncation::EpochEnd;
-use highwater_storage::tags::{FLUSH_TAG, REMOVALS_TAG, decode_offset};
+use highwater_storage::tags::{COVERED_TAG, FLUSH_TAG, REMOVALS_TAG, decode_offset};
 use highwater_storage::{LeaderEpoch, TopicId};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::PartitionData;
@@ -111,6 +111,7 @@ fn fetched(
         // If the offset cannot be read, everything is synced.
         flush_offset: (partition.unknown_tagged_fields.get(&FLUSH_TAG))
             .map(|value| decode_offset(value).unwrap_or(i64::MAX)),
+        covers_acks_all: partition.unknown_tagged_fields.contains_key(&COVERED_TAG),
     })
 }
 

@@ -205,6 +205,7 @@ async fn a_fetch_says_who_asks_and_reports_each_answer() {
         records: Bytes::from_static(b"batches"),
         removals: None,
         flush_offset: None,
+        covers_acks_all: false,
     };
     assert_eq!(answers[0], (1, 0, Ok(fetched)));
     let diverging = answers[1].2.clone().unwrap().diverging_epoch;

@@ -75,6 +75,9 @@ pub struct OwnReplica {
     pub high_watermark: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hindrance: Option<Hindrance>,
+    /// It would be eligible had it not crashed, and its log has synced what `acks=all` asked for.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_witness: bool,
     /// The offsets of a [`HindranceKind::Damaged`], if no replica has a sound copy of them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub without_copy: Option<Range<i64>>,

@@ -51,7 +51,8 @@ pub(crate) struct Candidate {
     pub(crate) log: Contents,
     /// Its broker is down, has not registered, is frozen or cut off, or cannot open the log.
     pub(crate) is_absent: bool,
-    /// Its broker has been out of service, and has not registered, for `unclean.recovery.timeout.ms`.
+    /// Its broker has been out of service, and has not registered, for `unclean.recovery.timeout.ms`. An election by a
+    /// witness also gives up on an offline log directory.
     pub(crate) is_waited_out: bool,
     /// Its broker is shutting down, was fenced after it had served, or is starting and the operator does not wait.
     pub(crate) is_fenced: bool,

@@ -176,6 +176,10 @@ fn of_change(
                 "No in-sync replica is left, so the controller elects an eligible leader replica. It has everything that is \
                  committed, and nothing is lost."
             }
+            Some(_) if !was.crashed_elr.is_empty() && !is.recovering => {
+                "A replica that has crashed had synced its log, and is a witness. The controller elects a log that has all \
+                 of that, so no record written with acks=all is lost."
+            }
             Some(_)
                 if !allows_unclean
                     && was.eligible_leader_replicas.is_empty()
@@ -282,6 +286,7 @@ mod tests {
             directories: Vec::new(),
             eligible_leader_replicas: ids(eligible),
             last_known_elr: Vec::new(),
+            crashed_elr: Vec::new(),
             leader: leader.map(BrokerId),
             recovering: false,
             leader_epoch: LeaderEpoch(epoch),
@@ -383,6 +388,16 @@ mod tests {
             ];
             assert_told(&crashed, &partition(Some(3), 2, &[3], &[]), &told);
         }
+        let mut synced = eligible(&[]);
+        synced.crashed_elr.push(BrokerId(3));
+        let told = [
+            (
+                "Leader: nobody → broker 3. Leader epoch: 1 → 2.",
+                "a witness",
+            ),
+            ("ISR: {} → {3}.", "The election"),
+        ];
+        assert_told(&synced, &partition(Some(3), 2, &[3], &[]), &told);
     }
 
     #[test]

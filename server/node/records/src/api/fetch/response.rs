@@ -5,7 +5,7 @@ use highwater_diagnosis::About;
 use highwater_host::random;
 use highwater_network::RequestContext;
 use highwater_replication::runtime::read::{PartitionRead, ReadIsolation};
-use highwater_storage::tags::{FLUSH_TAG, REMOVALS_TAG, encode_offset};
+use highwater_storage::tags::{COVERED_TAG, FLUSH_TAG, REMOVALS_TAG, encode_offset};
 use highwater_wire::ResponseBody;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::{
@@ -136,9 +136,11 @@ fn partition_data(part: &RecordsPart, ctx: &RequestContext, entry: Entry) -> Par
         Ok(read) => {
             let removals = (read.removals).map(|it| (REMOVALS_TAG, it.encode().into()));
             let flush = (read.flush_offset).map(|it| (FLUSH_TAG, encode_offset(it)));
+            let covered = (read.covers_acks_all).then(|| (COVERED_TAG, Default::default()));
             let mut data = filled(ctx, data, read);
             if ctx.api_version >= FLEXIBLE_FROM {
-                (data.unknown_tagged_fields).extend(removals.into_iter().chain(flush));
+                (data.unknown_tagged_fields)
+                    .extend(removals.into_iter().chain(flush).chain(covered));
             }
             data
         }

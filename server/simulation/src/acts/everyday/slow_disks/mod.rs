@@ -18,8 +18,6 @@ use crate::settings::Settings;
 use crate::story::announce;
 
 const SYNC_TIMES_MS: [u64; 3] = [500, 6000, 20_000];
-/// A member of an ISR whose sync takes so long counts as hung, and is fenced.
-const HUNG_MS: u64 = 15_000;
 const STALL_MS: u64 = 2000;
 /// For how long the cluster is watched once it has had the time to adapt, besides two syncs.
 const WATCHED_MS: u64 = 15_000;
@@ -56,9 +54,7 @@ pub(super) fn one(cluster: &Cluster, rng: &mut Rng) {
         clients.work_during(adapted_ms, rng, event)
     });
     let killed = quorum::check_slow_voter_counts(cluster, id, sync_ms, rng);
-    if sync_ms < HUNG_MS {
-        clients.check_rejoins(id, &killed, quorum::failover_ms(sync_ms));
-    }
+    clients.check_rejoins(id, &killed, quorum::failover_ms(sync_ms));
     tracing::info!("the disk of node {id} is fast again");
     disk.set_sync_time(0);
     sleep(Duration::from_millis(sync_ms));

@@ -210,13 +210,14 @@ impl FreeSpace {
         }
     }
 
-    /// Whether `appender` may write `bytes`. A write may go down to half of its mark, except that of compaction, which
-    /// would take the coordinators' space.
+    /// Whether `appender` may write `bytes`. A write may go down to half of its mark, but those of followers and of
+    /// compaction not so far that they would take the coordinators' space.
     pub(crate) fn admit(&self, appender: Appender, bytes: u64) -> Result<(), NoSpace> {
         let (free, floor) = (self.free(), self.floor());
+        let half = self.mark(appender) / 2;
         let lowest = match appender {
-            Appender::Cleaner => self.mark(appender),
-            _ => self.mark(appender) / 2,
+            Appender::Follower | Appender::Cleaner => half.max(self.mark(Appender::Cleaner)),
+            _ => half,
         };
         match self.refusal() {
             Some(refusal) if appender.is_among(self.stopped()) => Err(refusal),
@@ -328,7 +329,8 @@ mod tests {
             refusal.to_string().contains("log.dir.min.free.bytes"),
             "{refusal}"
         );
-        assert_eq!(space.admit(Follower, 69 * MIB), Ok(()));
+        assert_eq!(space.admit(Follower, 76 * MIB), Ok(()));
+        assert!(space.admit(Follower, 77 * MIB).is_err());
         assert_eq!(space.room(), Room::Ample);
     }
 

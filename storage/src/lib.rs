@@ -86,6 +86,7 @@ pub use checkpoint::file::Durability;
 pub use checkpoint::{check_seal, seal};
 pub use errors::{AppendError, ReadError, RecordError, RecordErrorKind, StorageError};
 pub use highwater_host::read_errors::{check_intact, write_intact};
+pub use highwater_types::disk;
 pub use highwater_types::log_config;
 pub use highwater_types::tags;
 pub use highwater_types::{DiskState, Room};

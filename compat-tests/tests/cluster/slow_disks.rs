@@ -11,7 +11,7 @@ use test_kit::http;
 
 use crate::librdkafka::Background;
 use crate::metrics::with_http;
-use crate::support::{LATEST, LONG, offset_at, one, produce, produce_all};
+use crate::support::{LATEST, LONG, offset_at, one, produce, produce_all, reassign};
 
 const ALL: [i32; 3] = [1, 2, 3];
 const SLOW: Duration = Duration::from_millis(700);
@@ -126,6 +126,9 @@ fn a_slow_disk_is_found_by_one_write_and_rejoins_only_while_it_is_needed() {
         produce_all(&mut cluster.connect(1).unwrap(), "orders", "second");
         cluster.start_again(2).unwrap();
         cluster.wait_for_leader_and_isr("orders", 0, 1, &[1, 2]);
+
+        reassign(cluster, "orders", &[1, 3]);
+        cluster.wait_for_partition("orders", 0, "it is reassigned", |it| it.replicas == [1, 3]);
     });
 }
 

@@ -9,7 +9,7 @@ use super::election_context::ElectionContext;
 use super::image::PartitionImage;
 use super::partition_change::{Election, LastResort, PartitionChangeBuilder, relieves_full_leader};
 use super::records::{MetadataRecord, PartitionChangeRecord};
-use super::slow_disks::isr_without_slow;
+use super::slow_disks::{is_awaited, isr_without_slow};
 use super::topic_rules::TopicRules;
 
 /// An older report does not prove that a disk is fast: it may have turned slow together with another. While one is slow,
@@ -109,9 +109,14 @@ fn faster_isr(
     let is_sound = |id: &BrokerId| {
         context.is_heard_since(*id, now_ms - MAX_REPORT_AGE_MS) && !context.is_stalled(*id)
     };
-    // A reassignment ends only once the replicas that it adds are in sync.
-    let stays = |id: &BrokerId| isr.contains(id) || !partition.isr.contains(id);
-    (isr.iter().all(is_sound) && partition.adding_replicas.iter().all(stays)).then_some(isr)
+    let may_change = |id: &BrokerId| {
+        if isr.contains(id) {
+            is_sound(id)
+        } else {
+            !is_awaited(partition, *id)
+        }
+    };
+    partition.isr.iter().all(may_change).then_some(isr)
 }
 
 /// The ISR without its stalled members. `None` unless `min.insync.replicas` of the others have applied more metadata than

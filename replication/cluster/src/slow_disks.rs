@@ -17,7 +17,14 @@
 //! | broker 3 is back | 2 | 2, 1, 3 |
 //! | the controller's next pass | 2 | 2, 3 |
 
+use std::time::Duration;
+
 use highwater_types::{BrokerId, DiskState};
+
+use super::image::PartitionImage;
+
+/// A disk call that takes this long counts as hung, and has its broker fenced.
+pub const HUNG: Duration = Duration::from_secs(15);
 
 /// Whether an ISR of `size` can do without a replica whose disk is full or slow. It must keep its minimum, and a
 /// successor for the leader.
@@ -25,9 +32,9 @@ pub fn can_do_without_replica(size: usize, min_isr: usize) -> bool {
     size >= min_isr.max(2)
 }
 
-/// Whether the members on these `disks` are enough for the writes of producers.
-fn are_enough(disks: impl Iterator<Item = DiskState>, min_isr: usize) -> bool {
-    can_do_without_replica(disks.filter(|disk| !disk.is_full()).count(), min_isr)
+/// How many of the `disks` take the records of producers.
+fn count_serving(disks: impl Iterator<Item = DiskState>) -> usize {
+    disks.filter(|disk| !disk.is_full()).count()
 }
 
 /// The smallest ISR that is enough, and whose disks are all far faster than those of the `members` that it leaves out.
@@ -43,15 +50,30 @@ pub fn isr_without_slow(
         let is_far_slower = |(_, slow): &(BrokerId, DiskState)| {
             (staying.iter()).all(|(_, disk)| slow.syncs.is_far_slower_than(disk.syncs))
         };
-        are_enough(staying.iter().map(|(_, disk)| *disk), min_isr)
-            && leaving.iter().all(is_far_slower)
+        can_do_without_replica(
+            count_serving(staying.iter().map(|(_, disk)| *disk)),
+            min_isr,
+        ) && leaving.iter().all(is_far_slower)
     })?;
     let ids = members.iter().filter(|it| staying.contains(it));
     Some(ids.map(|(id, _)| *id).collect())
 }
 
-/// Whether a follower on `disk` stays out of an ISR whose members are on `others`, although it has caught up.
+/// Whether a follower on `disk` stays out of an ISR whose members are on `others`, although it has caught up. One that
+/// would be fenced as hung again is no successor either, so only the minimum brings it back.
 pub fn is_kept_out(disk: DiskState, others: &[DiskState], min_isr: usize) -> bool {
-    are_enough(others.iter().copied(), min_isr)
-        && (others.iter()).all(|other| disk.syncs.is_slower_than(other.syncs))
+    let serving = count_serving(others.iter().copied());
+    let is_spare = can_do_without_replica(serving, min_isr)
+        || (disk.syncs.typical >= HUNG && serving >= min_isr.max(1));
+    is_spare && (others.iter()).all(|other| disk.syncs.is_slower_than(other.syncs))
+}
+
+/// Whether a reassignment of `partition` may be waiting for the replica on `id` to be in sync, which it then has to be
+/// however slow it is. It waits for the replicas that it adds, and after those perhaps for all that stay.
+pub fn is_awaited(partition: &PartitionImage, id: BrokerId) -> bool {
+    let (adding, removing) = (&partition.adding_replicas, &partition.removing_replicas);
+    adding.contains(&id)
+        || (!removing.is_empty()
+            && !removing.contains(&id)
+            && adding.iter().all(|it| partition.isr.contains(it)))
 }

@@ -46,7 +46,6 @@ use super::leadership::{Leadership, LogOffsets, Moment};
 use super::removals::{Outsider, RemovalWait, WaitInput};
 use super::replica_progress::ReplicaProgress;
 use super::room::Backlog;
-use crate::cluster::slow_disks::can_do_without_replica;
 
 /// What the leader of one partition knows: its epochs, the ISR, and the progress of each follower.
 /// All of it ends with the leadership.
@@ -366,19 +365,16 @@ impl LeaderState {
 
     /// Whether a follower meets the conditions for the ISR other than being caught up: it is not an
     /// observer (a replica that is assigned never to join), and its broker is neither fenced nor
-    /// shutting down, and has not restarted since its last fetch. One whose disk ails joins only if
-    /// the ISR needs it.
+    /// shutting down, and has not restarted since its last fetch. Nor is it kept out for its disk.
     fn is_isr_eligible(
         &self,
         broker: BrokerId,
         progress: &ReplicaProgress,
         moment: &Moment<'_>,
     ) -> bool {
-        let is_spare =
-            || can_do_without_replica(self.isr.committed().len(), self.effective_min_isr());
         !self.is_observer(broker)
             && progress.is_isr_eligible(moment.brokers.standing(broker))
-            && !(progress.is_ailing && is_spare())
+            && !progress.is_kept_out
     }
 
     /// The next high watermark, if it advances. It waits for the maximal ISR, and also for

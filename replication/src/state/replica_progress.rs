@@ -61,8 +61,8 @@ pub struct ReplicaProgress {
     pub last_caught_up_ms: Option<i64>,
     /// When it last lacked records and could not append them.
     pub last_blocked_ms: Option<i64>,
-    /// Whether its last fetch came from a disk that is slow, or would soon be full again.
-    pub is_ailing: bool,
+    /// Whether, as of its last fetch, the ISR is better off without its disk, which is slow or would soon be full again.
+    pub is_kept_out: bool,
     /// The broker epoch in its last fetch.
     pub broker_epoch: Option<BrokerEpoch>,
 }
@@ -77,7 +77,7 @@ impl ReplicaProgress {
         last_fetch_leader_log_end_offset: -1,
         last_caught_up_ms: None,
         last_blocked_ms: None,
-        is_ailing: false,
+        is_kept_out: false,
         broker_epoch: None,
     };
 
@@ -337,7 +337,7 @@ mod tests {
                 last_fetch_leader_log_end_offset: 7,
                 last_caught_up_ms: Some(200),
                 last_blocked_ms: None,
-                is_ailing: false,
+                is_kept_out: false,
                 broker_epoch: Some(RUN),
             }
         );

@@ -4,15 +4,15 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use highwater_host::clock::{self, Instant};
-use highwater_types::disk::{SyncTime, SyncWatch};
+use highwater_host::fs;
+use highwater_types::disk::{NOTICEABLE_SYNC, SyncTime, SyncWatch};
 
 use super::{LogDir, SyncHistogram};
+use crate::errors::StorageError;
 
 const PROBE_FILE: &str = ".probe";
 /// One page, like the smallest round of the journal.
-const PROBE_BYTES: u64 = 4096;
-/// Syncs that typically take longer than this are worth a remark, although the disk is not slow.
-const NOTICEABLE: Duration = Duration::from_millis(5);
+const PROBE_BYTES: usize = 4096;
 
 #[derive(Debug, Default)]
 pub(super) struct Syncs {
@@ -69,8 +69,7 @@ impl LogDir {
         syncs.watch.on_look(running.map(|began| began.elapsed()));
         let now = syncs.watch.time();
         let is_due = running.is_none() && (is_asked || syncs.watch.wants_probe());
-        let remarks = now.typical > NOTICEABLE
-            && syncs.watch.has_all_samples()
+        let remarks = now.typical > NOTICEABLE_SYNC
             && !syncs.watch.wants_probe()
             && !std::mem::replace(&mut syncs.has_remarked, true);
         self.is_slow.store(now.is_slow(), Relaxed);
@@ -96,7 +95,11 @@ impl LogDir {
     pub(crate) fn probe(&self) {
         let probe = || {
             self.check_not_gone()?;
-            self.write_trial(PROBE_FILE, PROBE_BYTES)
+            let path = self.path.join(PROBE_FILE);
+            // ZFS and btrfs skip the sync of a file that has no name.
+            let written = fs::create(&path).and_then(|file| fs::occupy(&file, PROBE_BYTES));
+            (written.and(fs::remove_file(&path)))
+                .map_err(|error| StorageError::io("write", &path, error))
         };
         // Appends report a disk that is full or broken.
         if let Err(error) = self.time_sync(probe) {

@@ -2,7 +2,7 @@
 
 mod sync_time;
 
-pub use sync_time::{Pace, SyncTime, SyncWatch};
+pub use sync_time::{FAR_SLOWER, NOTICEABLE_SYNC, Pace, SLOW_SYNC, SyncTime, SyncWatch};
 
 /// The setting that chooses the floor of free space.
 const FLOOR_KEY: &str = "log.dir.min.free.bytes";

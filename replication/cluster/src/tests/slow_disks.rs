@@ -7,7 +7,7 @@ use highwater_types::{DiskState, Room};
 
 use super::super::disks::DiskReport;
 use super::super::liveness::{BrokerLiveness, LivenessConfig};
-use super::super::slow_disks::{can_do_without_replica, is_kept_out};
+use super::super::slow_disks::{can_do_without_replica, is_awaited, is_kept_out};
 use super::*;
 
 const fn disk(pace: Pace, ms: u64) -> DiskState {
@@ -120,11 +120,37 @@ fn a_slow_follower_is_kept_out_unless_it_is_needed_or_a_member_is_as_slow() {
         (disk(Pace::Fast, 90), &[FAST, FAST], 2, false),
         (SLOW, &[FAST, SLOW], 2, false),
         (SLOW, &[FAST], 1, false),
+        (disk(Pace::Slow, 20_000), &[FAST], 1, true),
+        (disk(Pace::Slow, 20_000), &[FAST], 2, false),
         (SLOW, &[FAST, FAST], 3, false),
         (SLOW, &[FAST, FULL], 2, false),
     ] {
         let found = is_kept_out(follower, members, min_isr);
         assert_eq!(found, is_out, "{follower:?} {members:?} {min_isr}");
+    }
+}
+
+#[test]
+fn a_reassignment_lets_a_slow_replica_in_only_when_it_may_be_waiting_for_it() {
+    for (isr, adding, removing, awaited) in [
+        (&[1, 2][..], &[][..], &[][..], false),
+        (&[1, 2], &[3], &[1], true),
+        (&[1, 2], &[], &[2], true),
+        (&[1, 2], &[4], &[1, 2], false),
+        (&[1, 2, 4], &[4], &[1, 2], true),
+        (&[1, 2], &[4], &[3], false),
+    ] {
+        let partition = PartitionImage {
+            isr: broker_ids(isr),
+            adding_replicas: broker_ids(adding),
+            removing_replicas: broker_ids(removing),
+            ..partition(&on_brokers(&[1, 2, 3, 4], "2")).clone()
+        };
+        assert_eq!(
+            is_awaited(&partition, BrokerId(3)),
+            awaited,
+            "{partition:?}"
+        );
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::role::Partition;
 use crate::cluster::image::PartitionImage;
-use crate::cluster::slow_disks::is_kept_out;
+use crate::cluster::slow_disks::{is_awaited, is_kept_out};
 use crate::cluster::topic_name::is_internal;
 use crate::state::leader::{LeaderEffects, LeaderState};
 use crate::state::room::{Backlog, check_followers, is_backlog_too_large, needed_headroom};
@@ -97,12 +97,11 @@ impl Partition {
             && !self.log.is_disk_full()
     }
 
-    /// Whether `follower` belongs outside this leader's ISR for its slow disk. A replica that is being added does not,
-    /// since its reassignment would never end.
+    /// Whether `follower` belongs outside this leader's ISR for its slow disk.
     pub(super) fn is_too_slow(&self, follower: BrokerId) -> bool {
         self.context.follower_disks.worst().is_slow()
-            && !self.view.load().uncounted.contains(&follower)
             && self.belongs_outside(follower)
+            && self.with_image(|it| is_awaited(it, follower)) != Some(true)
     }
 
     /// Whether the controller may replace this leader for its slow disk at any moment. That disk also delays the news, so

@@ -15,7 +15,6 @@ use uuid::Uuid;
 
 use super::ReplicaManager;
 use crate::cluster::disks::DiskReport;
-use crate::cluster::slow_disks::can_do_without_replica;
 use crate::runtime::partition::Partition;
 
 /// A call on a slow disk may wait for so many of its syncs.
@@ -101,14 +100,11 @@ impl ReplicaManager {
     /// `wants_fence` then has the broker ask to be fenced, so that other in-sync replicas take
     /// over. Logs when a hang begins and ends. Does not touch the disk.
     ///
-    /// A disk whose syncs do end, however slowly, gets longer, unless only a fence can free a
-    /// partition from it. Otherwise it would be fenced and unfenced with each sync, also where its
-    /// replicas are needed.
-    pub fn look_at_disks(&self, mut max_looks: u64) {
+    /// A disk whose syncs do end, however slowly, gets longer. Otherwise it would be fenced and
+    /// unfenced with each sync, also where its replicas are needed.
+    pub fn look_at_disks(&self, max_looks: u64) {
         let slow_looks = SYNCS_PER_CALL * self.logs.latest_sync_time().as_secs();
-        if slow_looks > max_looks && !self.would_fence_help() {
-            max_looks = max_looks.max(slow_looks.min(MAX_SLOW_LOOKS));
-        }
+        let max_looks = max_looks.max(slow_looks.min(MAX_SLOW_LOOKS));
         for (log_dir, hangs) in self.logs.look_at_calls(max_looks) {
             let log_dir = log_dir.display();
             if hangs {
@@ -130,16 +126,5 @@ impl ReplicaManager {
         let own = self.local_broker();
         let has_other_in_sync = |it: &Arc<Partition>| it.view().isr.iter().any(|id| *id != own);
         self.logs.hangs() && self.partitions().iter().any(has_other_in_sync)
-    }
-
-    /// Whether a partition could commit without this broker, but has too few members to give it up for a slow disk.
-    fn would_fence_help(&self) -> bool {
-        self.partitions().iter().any(|partition| {
-            let (isr, config) = (&partition.view().isr, partition.log().config());
-            let min_isr = config.min_insync_replicas.max(1).unsigned_abs() as usize;
-            isr.contains(&self.local_broker())
-                && isr.len() > min_isr
-                && !can_do_without_replica(isr.len() - 1, min_isr)
-        })
     }
 }

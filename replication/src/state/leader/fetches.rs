@@ -38,6 +38,7 @@ impl LeaderState {
         }
         let registration = moment.brokers.standing(replica);
         let is_member = self.isr.is_maximal_member(replica);
+        let is_spare = can_do_without_replica(self.isr.committed().len(), self.effective_min_isr());
         let known = self
             .follower_mut(replica)
             .ok_or(FollowerFetchRefusal::NotAReplica(replica))?;
@@ -56,8 +57,8 @@ impl LeaderState {
         // A full disk that has stopped the follower lately would soon stop it again.
         let was_blocked =
             progress.last_blocked_ms > Some(moment.now_ms - moment.replica_lag_time_max_ms);
-        progress.is_ailing = read.is_slow || (read.is_short_of_room && was_blocked);
-        moved |= progress.is_ailing != known.is_ailing;
+        progress.is_kept_out = read.is_slow || (read.is_short_of_room && was_blocked && is_spare);
+        moved |= progress.is_kept_out != known.is_kept_out;
         *known = progress;
         if is_blocked {
             (known.last_caught_up_ms, known.last_blocked_ms) = (None, Some(moment.now_ms));

@@ -18,11 +18,11 @@ use tokio::time::sleep;
 
 use super::member::{Ids, is_majority};
 use super::node::Node;
-use super::sync_times::{HUNG, SLOW, is_far_slower};
+use super::sync_times::{HUNG, is_far_slower};
 use super::types::Raft;
 
 const PROBE_FILE: &str = "disk-probe";
-/// The pause after a probe that was not slow.
+/// The pause after each probe. Without it, probes would keep a slow disk busy, and a shared one slow.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// How many syncs in a row an answer may wait for: one under way, that of a vote, and that of entries.
 const SYNCS_IN_ANSWER: u32 = 3;
@@ -51,9 +51,7 @@ pub(super) async fn probe_disk(raft: Raft, node: Arc<Node>, quorum_thread: Handl
         // These fail only when a runtime ends.
         let _ = tokio::join!(synced, quorum_thread.spawn(task::boxed(async {})));
         node.sync_times.lock().on_end(clock::now());
-        if began.elapsed() <= SLOW {
-            sleep(PROBE_INTERVAL).await;
-        }
+        sleep(PROBE_INTERVAL).await;
     }
 }
 

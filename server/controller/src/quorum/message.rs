@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use super::identity::LogStatus;
 use super::member::{Address, DetailsById, Ids, Profile, details_of, restore, restore_stored};
+use super::sync_times::UNREPORTED;
 use super::types::{Entry, LogId, QuorumTypes};
 
 /// The api key of messages between controllers: none of Kafka's.
@@ -107,7 +108,7 @@ pub(super) struct Responder {
     pub(super) profile: Profile,
     pub(super) leader: Option<(u64, Address)>,
     pub(super) status: LogStatus,
-    /// How long its syncs have taken of late. It is the last part of an answer, and zero if a release sends none.
+    /// How long its syncs have taken of late. It is the last part of an answer, which not every release sends.
     #[serde(skip)]
     pub(super) sync_time: Duration,
 }
@@ -126,6 +127,7 @@ pub(super) fn decode_answer(bytes: &[u8]) -> io::Result<(Answer, Responder)> {
         (Answer::Refused(reason), _) => Err(io::Error::new(ErrorKind::PermissionDenied, reason)),
         (answer, rest) => {
             let (mut responder, rest): (Responder, _) = crate::decoding::take(rest)?;
+            responder.sync_time = UNREPORTED;
             if let [_calls_leader, sync_ms @ ..] = rest
                 && !sync_ms.is_empty()
             {
@@ -202,7 +204,7 @@ mod tests {
         assert_eq!(decoded.status, responder.status);
         assert_eq!(decoded.sync_time, responder.sync_time);
         let (_, earlier) = decode_answer(&parts.concat()).expect("decoded");
-        assert_eq!(earlier.sync_time, Duration::ZERO);
+        assert_eq!(earlier.sync_time, UNREPORTED);
     }
 
     #[test]

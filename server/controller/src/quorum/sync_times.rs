@@ -8,21 +8,21 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use highwater_host::clock::Instant;
+use highwater_storage::disk::{FAR_SLOWER, SLOW_SYNC};
 
-/// A disk is slow only above this time.
-pub(super) const SLOW: Duration = Duration::from_millis(100);
-/// And only if it takes so many times as long as another.
-const FAR: u32 = 4;
 /// For how long the sustained time must have held.
 const SUSTAINED_FOR: Duration = Duration::from_secs(5);
-/// For how long a probe that has ended counts as recent.
-const RECENT_FOR: Duration = Duration::from_secs(2);
+/// For how long a probe that has ended counts as recent: until a peer on the same disk has surely probed again.
+const RECENT_FOR: Duration = Duration::from_secs(3);
+/// The time of a peer that reports none: the most with which it could still answer in time. So only a disk that all but
+/// hangs gives way to it.
+pub(super) const UNREPORTED: Duration = Duration::from_secs(1);
 /// A disk that takes this long hangs: nobody waits for it any more, even if there is no better one.
 pub(super) const HUNG: Duration = Duration::from_secs(60);
 
 /// Whether a disk whose syncs take `time` is slow beside one whose syncs take `other`.
 pub(super) fn is_far_slower(time: Duration, other: Duration) -> bool {
-    time > SLOW && time / FAR >= other
+    time > SLOW_SYNC && time / FAR_SLOWER >= other
 }
 
 /// Probes that follow each other, and never overlap.
@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn after_a_fast_probe_the_sustained_time_falls_before_the_recent_one() {
         assert_eq!(after(&[9000, 2, 1000]), (ms(2), ms(9000)));
-        assert_eq!(after(&[9000, 2, 1000, 998]), (ms(2), ms(1000)));
+        assert_eq!(after(&[9000, 2, 1000, 1998]), (ms(2), ms(1998)));
     }
 
     #[test]

@@ -9,20 +9,28 @@
 //! | 4 | 1 ms | fast |
 //! | 5 to 9 | 500 ms | fast |
 //! | 10 | 500 ms | slow |
-//! | 11 to 23 | 1 ms | recovering |
-//! | 24 | 1 ms | fast |
+//! | 11 to 22 | 1 ms | recovering |
+//! | 23 | 1 ms | fast |
 
 use std::collections::VecDeque;
 use std::mem::take;
 use std::time::Duration;
 
 /// A sync that takes longer than this is slow.
-const LIMIT: Duration = Duration::from_millis(100);
+pub const SLOW_SYNC: Duration = Duration::from_millis(100);
+/// A slow disk is given up for others only if it takes so many times as long.
+pub const FAR_SLOWER: u32 = 4;
+/// Syncs that typically take longer than this are worth a remark, although the disk is not slow.
+pub const NOTICEABLE_SYNC: Duration = Duration::from_millis(5);
 /// So many slow samples in a row are no passing stall. The typical time is the median of as many.
 const SAMPLES: usize = 6;
+/// Fewer samples than this give no typical time, since one may be a stall.
+const MIN_SAMPLES: usize = 3;
+/// So many samples since the disk was last idle decide the median.
+const FRESH_SAMPLES: usize = SAMPLES / 2 + 1;
 /// A slow disk counts as fast again when its typical time has been within the limit for so many looks.
 const RECOVERY_LOOKS: u32 = 10;
-/// After so many looks without a sync, the samples are outdated.
+/// After so many looks without a sync, the samples say nothing about the present.
 const IDLE_LOOKS: u32 = 3;
 /// The copying of so many bytes of a backlog explains one slow sample.
 const BACKLOG_BYTES_PER_LOOK: u64 = 4 << 20;
@@ -46,7 +54,7 @@ pub enum Pace {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SyncTime {
     pub pace: Pace,
-    /// How long a sync takes; 0 before the first. A recovering disk keeps the time that it had while it was slow.
+    /// How long a sync takes; 0 before the first few. A recovering disk keeps the time that it had while it was slow.
     pub typical: Duration,
     /// Whether the disk has synced within the last second, and not much more slowly than is typical. Otherwise it may be
     /// turning slow.
@@ -62,7 +70,7 @@ impl SyncTime {
     /// Whether this disk is to be given up for the `other`. It takes proof that the other is faster now, since disks
     /// often turn slow together.
     pub fn is_far_slower_than(self, other: Self) -> bool {
-        self.pace == Pace::Slow && other.is_steady && self.typical >= 4 * other.typical
+        self.pace == Pace::Slow && other.is_steady && self.typical >= FAR_SLOWER * other.typical
     }
 
     /// Whether this disk, once given up for the `other`, stays so. That takes less, so that it does not come and go.
@@ -72,7 +80,7 @@ impl SyncTime {
 
     /// Whether this disk is so fast that every slow one [is slower](Self::is_slower_than), as if its time were unknown.
     pub fn is_negligible(self) -> bool {
-        2 * self.typical <= LIMIT
+        2 * self.typical <= SLOW_SYNC
     }
 
     pub(super) fn worse(self, other: Self) -> Self {
@@ -93,6 +101,7 @@ pub struct SyncWatch {
     /// The time of the syncs that ended last.
     latest: Option<Duration>,
     samples: VecDeque<Duration>,
+    fresh_samples: usize,
     slow_looks: usize,
     /// The slow samples in a row, also those that a backlog has excused.
     busy_looks: u32,
@@ -113,14 +122,11 @@ impl SyncWatch {
         self.latest.unwrap_or_default()
     }
 
-    /// Whether the typical time is the median of a full set of samples.
-    pub fn has_all_samples(&self) -> bool {
-        self.samples.len() == SAMPLES
-    }
-
     /// Whether the disk needs a sync before each look, also without traffic, to tell whether it is slow or fast again.
     pub fn wants_probe(&self) -> bool {
-        self.time.is_slow() || self.samples.back() > Some(&LIMIT)
+        self.time.is_slow()
+            || self.time.typical > SLOW_SYNC
+            || self.samples.back() > Some(&SLOW_SYNC)
     }
 
     /// Notes that a sync has ended after `time`.
@@ -143,23 +149,24 @@ impl SyncWatch {
         // Each sync counts by its length, as it does for a write that arrives at random.
         let ended = take(&mut self.ended).map(|(sum, squares)| squares / sum.max(f64::EPSILON));
         self.latest = ended.map(Duration::from_secs_f64).or(self.latest);
-        let sample = self.latest.max(running.filter(|age| *age > LIMIT));
+        let sample = self.latest.max(running.filter(|age| *age > SLOW_SYNC));
         let Some(sample) = sample.filter(|_| ended.is_some() || running.is_some()) else {
             return self.on_idle_look();
         };
         self.idle_looks = 0;
-        if self.has_all_samples() {
+        if self.samples.len() == SAMPLES {
             self.samples.pop_front();
         }
         self.samples.push_back(sample);
-        self.busy_looks = if sample > LIMIT {
+        self.fresh_samples = self.fresh_samples.saturating_add(1);
+        self.busy_looks = if sample > SLOW_SYNC {
             self.busy_looks.saturating_add(1)
         } else {
             0
         };
         let is_excused =
             is_catching_up && !self.time.is_slow() && self.busy_looks <= MAX_EXCUSED_LOOKS;
-        self.slow_looks = if sample > LIMIT && !is_excused {
+        self.slow_looks = if sample > SLOW_SYNC && !is_excused {
             self.slow_looks.saturating_add(1)
         } else {
             0
@@ -171,16 +178,15 @@ impl SyncWatch {
         self.time.is_steady = false;
         self.idle_looks = self.idle_looks.saturating_add(1);
         if self.idle_looks >= IDLE_LOOKS {
-            self.samples.clear();
-            (self.latest, self.slow_looks) = (None, 0);
+            (self.latest, self.fresh_samples, self.slow_looks) = (None, 0, 0);
         }
     }
 
     fn judge(&mut self, sample: Duration) {
         let mut sorted = Vec::from(self.samples.clone());
         sorted.sort_unstable();
-        let median = sorted[sorted.len() / 2];
-        self.fast_looks = if median > LIMIT {
+        let median = sorted[(sorted.len() - 1) / 2];
+        self.fast_looks = if median > SLOW_SYNC {
             0
         } else {
             self.fast_looks.saturating_add(1)
@@ -193,7 +199,8 @@ impl SyncWatch {
             Pace::Fast
         };
         let typical = match pace {
-            Pace::Recovering if median <= LIMIT => self.time.typical,
+            Pace::Recovering if median <= SLOW_SYNC => self.time.typical,
+            _ if sorted.len() < MIN_SAMPLES => Duration::ZERO,
             _ => median,
         };
         // A sync that is still running may take any time, so only those that have ended say what is usual.
@@ -201,7 +208,7 @@ impl SyncWatch {
         self.time = SyncTime {
             pace,
             typical,
-            is_steady: sorted.len() > 1 && sample <= LIMIT.max(2 * usual),
+            is_steady: self.fresh_samples >= FRESH_SAMPLES && sample <= SLOW_SYNC.max(2 * usual),
         };
     }
 }

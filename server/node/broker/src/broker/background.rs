@@ -16,6 +16,7 @@ use highwater_controller::metadata::{MetadataPublisher, MetadataSubscriber};
 use highwater_host::clock::now_ms;
 use highwater_host::{clock, task};
 use highwater_replication::cluster::disks::MEASURE_INTERVAL_MS;
+use highwater_replication::cluster::slow_disks::HUNG;
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::Room;
 use parking_lot::Mutex;
@@ -35,9 +36,6 @@ const UPKEEP_PAUSE: Duration = Duration::from_millis(20);
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the watchdog looks at the unfinished calls of each log directory.
 const WATCHDOG_INTERVAL: Duration = Duration::from_secs(1);
-/// A directory hangs when a call takes this long, or a whole session if that is longer. If the node is also the active
-/// controller, an election and a session may pass after that before other replicas lead.
-const MAX_CALL: Duration = Duration::from_secs(15);
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// Makes the future that ends when a job is due ahead of its interval.
@@ -297,7 +295,8 @@ fn run_retention(replicas: &Arc<ReplicaManager>) {
 
 /// Watches for log directories that hang, on a thread of its own: every thread of the runtime may be stuck in one.
 fn start_watchdog(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> mpsc::Sender<()> {
-    let max_call = MAX_CALL.max(millis(config.broker_session_timeout_ms.into()));
+    // If the node is also the active controller, an election and a session may pass after this before others lead.
+    let max_call = HUNG.max(millis(config.broker_session_timeout_ms.into()));
     let max_looks = max_call.as_secs() / WATCHDOG_INTERVAL.as_secs();
     let (running, ended) = mpsc::channel();
     let replicas = Arc::downgrade(replicas);

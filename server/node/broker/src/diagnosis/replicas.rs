@@ -13,13 +13,11 @@ use highwater_network::RequestContext;
 use highwater_replication::cluster::topic_rules::TopicRules;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage};
 use highwater_replication::runtime::condition::{Condition, Obstacle};
+use highwater_storage::disk::NOTICEABLE_SYNC;
 use highwater_storage::log::{Copies, DamagedBatches};
 use highwater_storage::{BrokerId, LogManager};
 
 use crate::node::Broker;
-
-/// Longer syncs are worth a remark.
-const NOTICEABLE_SYNC_MS: u64 = 5;
 
 /// The partitions that a report lists of a selection, and without one.
 const MAX_SELECTED: usize = 50_000;
@@ -139,7 +137,7 @@ fn disks(logs: &LogManager) -> Vec<Disk> {
             directory: path.display().to_string(),
             total_bytes,
             usable_bytes,
-            slow_sync_ms: Some(ms).filter(|ms| *ms > NOTICEABLE_SYNC_MS),
+            slow_sync_ms: Some(ms).filter(|ms| u128::from(*ms) > NOTICEABLE_SYNC.as_millis()),
             is_slow: state.is_slow(),
         }
     });

@@ -68,6 +68,21 @@ fn one_stall_does_not_make_a_disk_slow() {
 }
 
 #[test]
+fn one_stall_of_a_quiet_disk_does_not_become_its_typical_time() {
+    for (mut watch, stall_ms) in [(SyncWatch::default(), 50), (Disk::new(0).watch, 600)] {
+        (0..10).for_each(|_| watch.on_look(None));
+        watch.on_sync(ms(stall_ms));
+        for _ in 0..10 {
+            watch.on_look(None);
+            assert!(watch.time().typical < NOTICEABLE_SYNC);
+            if watch.wants_probe() {
+                watch.on_sync(ms(1));
+            }
+        }
+    }
+}
+
+#[test]
 fn quick_syncs_between_slow_ones_hide_nothing_and_a_rare_slow_one_means_nothing() {
     for (every, slow_ms, pace) in [(10, 900, Slow), (850, 150, Fast)] {
         let (mut disk, mut count) = (Disk::new(0), 0);

@@ -74,11 +74,26 @@ impl LogEnd {
         })
     }
 
-    /// Whether this log is known to have the last record of `other`, and so all before it.
-    pub(super) fn continues(&self, other: &Self) -> bool {
-        let there = self.epochs.iter().find(|(_, start)| *start < other.offset);
-        let has_last = there.is_some_and(|(epoch, _)| Some(*epoch) == other.epoch());
-        other.offset == 0 || (self.offset >= other.offset && has_last)
+    /// Whether this log has the last record of `other`, and so all before it. `None` if it reaches that far, but no
+    /// reported epoch goes back that far.
+    pub(super) fn continues(&self, other: &Self) -> Option<bool> {
+        if other.offset == 0 {
+            return Some(true);
+        }
+        if self.offset < other.offset {
+            return Some(false);
+        }
+        let (there, _) = self.epochs.iter().find(|(_, at)| *at < other.offset)?;
+        Some(*there == other.epoch()?)
+    }
+
+    /// Whether this log ends in a later epoch than `other`, or else at a higher offset. An empty log without epochs has
+    /// only its offset.
+    pub(super) fn is_ahead_of(&self, other: &Self) -> bool {
+        match (self.epoch(), other.epoch()) {
+            (Some(own), Some(theirs)) if own != theirs => own > theirs,
+            _ => self.offset > other.offset,
+        }
     }
 }
 

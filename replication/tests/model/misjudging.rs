@@ -23,8 +23,11 @@ pub(super) fn image_for_recovery(
     off: Option<Rule>,
 ) -> Arc<ClusterImage> {
     if off == Some(Rule::EnoughLogs) {
-        // One log is enough if every replica has to have every record.
-        return with(image, config("min.insync.replicas", "9"));
+        // Nobody waits for an observer.
+        let replicas = partition(image).replicas.iter();
+        let absent = replicas.filter(|id| !image.is_active(**id));
+        let absent = Vec::from_iter(absent.map(BrokerId::to_string)).join(",");
+        return with(image, config("highwater.observer.replicas", &absent));
     }
     if off == Some(Rule::EligibleWitness) {
         let mut record = partition(image).to_record(TOPIC_ID, 0);

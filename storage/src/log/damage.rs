@@ -13,7 +13,7 @@ use super::listing::remove;
 use super::old_format::refuse_old_format;
 use crate::errors::StorageError;
 use crate::file_mode::options_in;
-use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader};
+use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, verify_crc};
 use crate::segment::{LOG_LAST, Segment, file_name};
 
 /// Where the valid batches of a segment end, before its file does.
@@ -32,13 +32,14 @@ pub(super) enum Remainder {
     Zeros,
     /// The beginning of one batch.
     Torn,
+    /// A batch that was written whole, and whose length is damaged.
+    WrongLength,
     /// Anything else; it may hold records.
     Unknown,
 }
 
 impl Remainder {
-    /// Classifies `bytes`, which reach from the end of a segment's last valid batch to the end of its file: as zeros,
-    /// as one torn batch, or as unknown bytes that may hold records.
+    /// Classifies `bytes`, which reach from the end of a segment's last valid batch to the end of its file.
     fn of(bytes: &[u8]) -> Self {
         let Some(last_written) = bytes.iter().rposition(|byte| *byte != 0) else {
             return Self::Zeros;
@@ -49,6 +50,9 @@ impl Remainder {
         let Ok(header) = BatchHeader::parse(bytes) else {
             return Self::Unknown;
         };
+        if has_wrong_length(&header, bytes) {
+            return Self::WrongLength;
+        }
         // A damaged length also points beyond the end, but later batches follow it.
         let later = header.next_offset()..header.next_offset().saturating_add(i32::MAX.into());
         let is_later_batch =
@@ -63,9 +67,24 @@ impl Remainder {
     }
 }
 
+/// Whether the checksum of the batch that `bytes` begin with fits another length than that in its `header`: all of
+/// `bytes`, or, since zeros or a torn write may follow, a length that differs in one bit.
+fn has_wrong_length(header: &BatchHeader, bytes: &[u8]) -> bool {
+    let lengths = (0..i32::BITS).map(|bit| header.batch_length ^ (1 << bit));
+    let headers = lengths.map(|batch_length| BatchHeader {
+        batch_length,
+        ..*header
+    });
+    let sizes = headers.map(|it| it.size_in_bytes());
+    (sizes.chain([bytes.len()]))
+        .filter(|size| *size != header.size_in_bytes())
+        .filter_map(|size| bytes.get(..size))
+        .any(|batch| verify_crc(batch).is_ok())
+}
+
 impl Damage {
-    /// Classifies the bytes of `segment` from this first invalid position on: as zeros, as one torn batch, or as
-    /// unknown bytes that may hold records. Fails if they are messages of format 0 or 1.
+    /// Classifies the bytes of `segment` from this first invalid position on. Fails if they are messages of format 0
+    /// or 1.
     pub(super) fn remainder(&self, segment: &Segment) -> Result<Remainder, StorageError> {
         refuse_old_format(&segment.path(), self.position)?;
         let bytes = segment.slice(self.position, segment.size())?;

@@ -4,7 +4,8 @@
 //! # Invariants
 //!
 //! - The file is durably gone before the log takes a batch that may need a sync and gets none, and before it drops
-//!   records that it has to copy again. A start that finds records missing removes it too.
+//!   records that it has to copy again. A start removes it if records are missing, and before it cuts off anything but
+//!   a torn end.
 //! - It is written only after a sync of all such batches, and only while the replica is in the ISR. So a log that
 //!   replaces a lost one has none until it has caught up.
 //! - Its absence claims nothing, so its creation may fail or be undone by a power cut.
@@ -15,7 +16,8 @@
 use highwater_host::{aside, fs};
 
 use super::Log;
-use super::listing::{SYNCED, remove};
+use super::listing::{Listing, SYNCED, remove, sync_dir};
+use super::open::OpenLog;
 use crate::errors::StorageError;
 
 /// When a log may have the file.
@@ -60,6 +62,19 @@ impl SyncEvidence {
     pub fn may_be_stored(self, synced_offset: i64, end_offset: i64) -> bool {
         let is_synced = |covered_at: i64| synced_offset >= covered_at.min(end_offset);
         self.is_due() && self.covered_at.is_some_and(is_synced)
+    }
+}
+
+impl OpenLog {
+    /// Durably removes the file, before recovery cuts off damage. Even what looks like the work of a power cut can be a
+    /// synced batch that has zeros in a record and a flipped bit elsewhere.
+    pub(super) fn void_evidence(&self, listing: &mut Listing) -> Result<(), StorageError> {
+        if listing.has_evidence {
+            remove(&self.dir.join(SYNCED))?;
+            sync_dir(&self.dir)?;
+            listing.has_evidence = false;
+        }
+        Ok(())
     }
 }
 

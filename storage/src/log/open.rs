@@ -455,14 +455,15 @@ impl OpenLog {
                 !self.was_clean
                     && (self.is_metadata() || !self.log_dir.recovery_points.was_unreadable())
             }
-            Remainder::Unknown => false,
+            Remainder::WrongLength | Remainder::Unknown => false,
         };
         if is_torn && damage.offset >= self.recovery_point {
             return damage.drop_remainder(segment, self.recovery_point);
         }
         self.log_dir.note_lost_records(&self.topic_partition);
+        self.void_evidence(listing)?;
         // Batches above the recovery point may have been synced too, unless a power cut explains the damage.
-        if !damage.has_unwritten_sector(segment)? {
+        if remainder == Remainder::WrongLength || !damage.has_unwritten_sector(segment)? {
             self.mark_as_incomplete(listing)?;
         }
         damage.keep_remainder(segment)

@@ -74,3 +74,72 @@ fn a_log_that_is_copied_anew_loses_its_evidence() {
     log.flush_evidence().unwrap();
     assert!(log.is_whole() && !log.has_evidence());
 }
+
+/// Whether a log has evidence and is whole, after a crash and `damage` to its three synced batches of equal size. Each has
+/// sectors of zeros.
+fn after_damage(damage: impl FnOnce(&mut Vec<u8>, usize)) -> (bool, bool) {
+    let fixture = Fixture::new(LogConfig::default());
+    let log = fixture.open();
+    for _ in 0..3 {
+        let mut builder = RecordBatchBuilder::new();
+        builder.append(NOW_MS, None, Some(&[[0; 1500], [7; 1500]].concat()));
+        append(&log, &builder.build().unwrap()).unwrap();
+    }
+    log.set_in_isr(true);
+    log.cover_all();
+    log.flush_evidence().unwrap();
+    drop(log);
+    let segment = &files(&fixture.dir(), ".log")[0];
+    let mut bytes = std::fs::read(segment).unwrap();
+    let batch_size = bytes.len() / 3;
+    damage(&mut bytes, batch_size);
+    std::fs::write(segment, bytes).unwrap();
+    let log = fixture.open_after_crash(0);
+    if log.log_end_offset() < 3 {
+        assert_eq!(fixture.dir().join("synced").exists(), log.has_evidence());
+    }
+    (log.has_evidence(), log.is_whole())
+}
+
+#[test]
+fn a_flipped_bit_in_a_synced_batch_leaves_no_evidence() {
+    // In the offset, the length, the magic, the checksum and the record.
+    for at in [7, 8, 9, 10, 11, 16, 17, 2000] {
+        for (batch, bit) in [(1, 1), (1, 8), (1, 0x80), (2, 1), (2, 8), (2, 0x80)] {
+            let (has_evidence, _) = after_damage(|bytes, size| bytes[batch * size + at] ^= bit);
+            assert!(!has_evidence, "batch {batch}, byte {at}, bit {bit}");
+        }
+    }
+}
+
+#[test]
+fn a_whole_batch_with_a_damaged_length_is_no_torn_end() {
+    let cases: [fn(&mut Vec<u8>, usize); 4] = [
+        |bytes, size| bytes[2 * size + 9] = 0x77,
+        // Shorter than it is.
+        |bytes, size| bytes[2 * size + 10] ^= 2,
+        |bytes, size| {
+            bytes[2 * size + 9] ^= 0x40;
+            bytes.extend([0; 100]);
+        },
+        |bytes, size| {
+            bytes[size + 9] ^= 0x40;
+            bytes.truncate(2 * size + 30);
+        },
+    ];
+    for (case, damage) in cases.into_iter().enumerate() {
+        assert_eq!(after_damage(damage), (false, false), "case {case}");
+    }
+}
+
+#[test]
+fn a_torn_end_keeps_the_evidence_and_an_unwritten_sector_only_a_whole_log() {
+    for written in [0, 30, 100, 2500] {
+        let torn = after_damage(|bytes, size| bytes.truncate(2 * size + written));
+        assert_eq!(torn, (true, true));
+    }
+    let zeros = after_damage(|bytes, size| bytes[2 * size..].fill(0));
+    assert_eq!(zeros, (true, true));
+    let sector = after_damage(|bytes, _| bytes[8192..8704].fill(0));
+    assert_eq!(sector, (false, true));
+}

@@ -204,7 +204,9 @@ fn without_readable_recovery_points_no_shutdown_is_clean_and_no_tail_is_dropped(
                 continue;
             }
             let dir = root.path().join("t-0");
-            damage(&dir, batch(0, 3).len() + LENGTH_HIGH_BYTE, 9);
+            let segment = &files(&dir, ".log")[0];
+            let bytes = std::fs::read(segment).expect("read");
+            std::fs::write(segment, &bytes[..bytes.len() - 5]).expect("torn");
             let logs = start_manager(root.path(), &LogConfig::default());
             assert_eq!(logs.get(&name).expect("online").log_end_offset(), 3);
             assert_eq!(files(&dir, ".damaged").is_empty(), text == readable);

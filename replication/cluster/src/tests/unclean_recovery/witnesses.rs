@@ -82,6 +82,71 @@ fn a_log_wins_in_place_of_the_witness_only_if_it_has_all_that_is_committed() {
 }
 
 #[test]
+fn a_log_that_starts_where_the_witness_has_ended_wins() {
+    for (start, epochs) in [(3, &[(0, 3)][..]), (5, &[(0, 5)]), (13, &[])] {
+        let mut scene = Scene::after_power_cut();
+        scene.report_synced(2, up_to(3));
+        scene.report_as(3, log(13, epochs), |it| {
+            it.intact = Intact::Whole {
+                log_start_offset: start,
+            }
+        });
+        assert_eq!(scene.leader_in_the_end(), 3);
+        assert!(!partition(&scene.image).recovering);
+    }
+}
+
+#[test]
+fn a_witness_does_not_win_against_a_longer_log_that_cannot_be_compared_with_it() {
+    let of_eight_epochs = Vec::from_iter((1..=8).rev().map(|epoch| (epoch, i64::from(epoch) + 12)));
+    for (witness, other) in [
+        (up_to(3), log(21, &of_eight_epochs)),
+        (log(3, &[]), up_to(21)),
+    ] {
+        let mut scene = Scene::syncing(&[1, 2, 3], "2");
+        let later = PartitionChangeRecord {
+            topic_id: scene.image.topic("t").unwrap().id.0,
+            partition_id: 0,
+            leader: 1,
+            ..PartitionChangeRecord::default()
+        };
+        scene.image = apply(&scene.image, &vec![MetadataRecord::from(later); 10]);
+        scene.fence(&[3, 2, 1]);
+        scene.restart(&[2, 3]);
+        scene.report_synced(2, witness.clone());
+        scene.report_synced(3, other.clone());
+        assert_eq!(scene.leader_in_the_end(), -1);
+        scene.restart(&[1]);
+        scene.report(1, other.clone());
+        scene.report_synced(2, witness);
+        scene.report_synced(3, other);
+        assert_eq!(scene.leader_at(LATER_MS), 1);
+        assert!(partition(&scene.image).recovering);
+    }
+}
+
+#[test]
+fn one_log_is_not_enough_even_if_every_replica_has_every_record() {
+    let mut scene = Scene::syncing(&[1, 2], "2");
+    scene.fence(&[2, 1]);
+    scene.restart(&[2]);
+    scene.report_synced(2, up_to(3));
+    assert_eq!(scene.crashed_elr(), [2]);
+    assert_eq!(scene.leader_in_the_end(), -1);
+
+    let mut scene = Scene::syncing(&[1, 2, 3], "3");
+    scene.fence(&[3, 2, 1]);
+    scene.restart(&[2]);
+    scene.report_synced(2, up_to(3));
+    assert_eq!(scene.leader_in_the_end(), -1);
+    scene.restart(&[3]);
+    scene.report_synced(2, up_to(3));
+    scene.report_synced(3, up_to(13));
+    scene.pass(LATER_MS);
+    assert_eq!(scene.leader_at(2 * LATER_MS), 3);
+}
+
+#[test]
 fn without_evidence_a_whole_log_or_enough_others_the_eligible_replica_is_awaited() {
     let cases: [fn(&mut Scene); 5] = [
         |scene| scene.report(2, up_to(9)),

@@ -256,7 +256,9 @@ fn logs_that_witness_lacks(partition: &PartitionReplicas) -> Option<usize> {
     let (sound, others): (Vec<_>, Vec<_>) = voters.partition(|status| status.reason.is_none());
     let has_witness = sound.iter().any(|status| status.more.is_witness);
     let may_lack = partition.min_insync_replicas?.saturating_sub(1);
-    has_witness.then(|| others.len().saturating_sub(may_lack))
+    let replicas = sound.len() + others.len();
+    let needed = replicas.saturating_sub(may_lack).max(replicas.min(2));
+    has_witness.then(|| needed.saturating_sub(sound.len()))
 }
 
 /// What those of the leaderless `partitions` wait for in which a replica has crashed with a synced log.
@@ -271,7 +273,8 @@ pub(crate) fn of_witnesses(partitions: &[&PartitionReplicas]) -> Sentences {
              this lasts, read the log of the active controller."
         } else {
             "A running replica has crashed, but had synced its log. Since a restored snapshot of a disk looks the \
-             same, the controller elects a leader only once fewer than min.insync.replicas replicas are missing."
+             same, the controller elects a leader only once a second replica runs, and fewer than \
+             min.insync.replicas replicas are missing."
         };
         (Part::Remedy, text.to_owned())
     };

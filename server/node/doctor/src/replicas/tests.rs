@@ -196,6 +196,8 @@ fn no_election_is_offered_while_a_witness_only_waits_for_the_timeout() {
     assert!(says(&world, "unclean.recovery.timeout.ms") && !says(&world, "--election-type"));
     world.stop(3, 10_000);
     assert!(says(&world, "fewer than min.insync.replicas") && says(&world, "--election-type"));
+    world.state.min_isr = Some(3);
+    assert!(says(&world, "a second replica runs") && says(&world, "--election-type"));
 }
 
 #[test]

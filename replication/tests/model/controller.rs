@@ -38,7 +38,7 @@ pub(crate) const RECOVERY_TIMEOUT_MS: i64 = 20_000;
 /// What is to be told or done once an entry is committed.
 #[derive(Debug, Clone)]
 pub(crate) enum AfterCommit {
-    Reply(Channel, Body),
+    Reply(Channel, Box<Body>),
     Registered(BrokerId, BrokerEpoch),
     ControlledShutdown(BrokerId, BrokerEpoch, i64),
 }
@@ -184,7 +184,7 @@ impl Controller {
             .flat_map(|entry| entry.after)
         {
             match after {
-                AfterCommit::Reply(channel, body) => desk.replies.push((channel, body)),
+                AfterCommit::Reply(channel, body) => desk.replies.push((channel, *body)),
                 AfterCommit::Registered(id, epoch) => {
                     active.liveness.on_registered(id, epoch, desk.now_ms);
                 }
@@ -360,7 +360,7 @@ impl Controller {
         let judged = register_broker(&image, &defaults, &active.liveness, request, desk.now_ms);
         match judged {
             Ok((records, epoch)) => {
-                let reply = AfterCommit::Reply(reply_to, Body::Registered(Ok(epoch)));
+                let reply = AfterCommit::Reply(reply_to, Box::new(Body::Registered(Ok(epoch))));
                 self.write(records, vec![reply, AfterCommit::Registered(id, epoch)]);
             }
             Err(error) => {
@@ -387,7 +387,10 @@ impl Controller {
         let judged = broker_heartbeat(&image, &defaults, &active.liveness, heartbeat);
         match judged {
             Ok((records, reply)) => {
-                let mut after = vec![AfterCommit::Reply(reply_to, Body::Heartbeated(Ok(reply)))];
+                let mut after = vec![AfterCommit::Reply(
+                    reply_to,
+                    Box::new(Body::Heartbeated(Ok(reply))),
+                )];
                 if let Some(offset) = reply.controlled_shutdown_offset {
                     after.push(AfterCommit::ControlledShutdown(id, epoch, offset));
                 }
@@ -469,7 +472,7 @@ impl Controller {
                 Err(alter_error(&error))
             }
         });
-        let reply = AfterCommit::Reply(reply_to, Body::Altered { proposal, result });
+        let reply = AfterCommit::Reply(reply_to, Box::new(Body::Altered { proposal, result }));
         self.write_or_reply(records, vec![reply], desk);
     }
 
@@ -486,7 +489,7 @@ impl Controller {
         }
         for after in after {
             match after {
-                AfterCommit::Reply(channel, body) => desk.replies.push((channel, body)),
+                AfterCommit::Reply(channel, body) => desk.replies.push((channel, *body)),
                 AfterCommit::Registered(..) => {}
                 AfterCommit::ControlledShutdown(id, epoch, offset) => {
                     if let Some(active) = &mut self.active {

@@ -161,7 +161,7 @@ impl Log {
         {
             return false;
         }
-        let created = fs::create(&self.location().dir.join(SYNCED)).map(drop);
+        let created = fs::create(self.location().dir.join(SYNCED)).map(drop);
         if let Err(error) = &created {
             self.set_in_isr(false);
             tracing::warn!(

@@ -1,6 +1,7 @@
 //! BrokerHeartbeat (KIP-631): a broker reports that it is alive, and learns what it may do.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use highwater_controller::replication_defaults;
 use highwater_network::RequestContext;
@@ -16,6 +17,7 @@ use highwater_storage::tags::encode_offset;
 use highwater_storage::{BrokerEpoch, BrokerId};
 use highwater_wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, Opaque};
 use kafka_protocol::ResponseError;
+use tokio::time::timeout;
 
 use super::broker_requests::{refuse, with_sessions};
 use crate::api::metadata_change::{active_epoch, commit};
@@ -88,8 +90,12 @@ pub(super) async fn handle(
         records.extend(cordoned.and_then(|dirs| cordon_record(image, id, &dirs)));
         Ok((records, reply))
     });
-    let reply = submitted
+    // A broker waits for half a session. Behind a slow commit it would then close its connection, and be taken for dead.
+    let session_ms = part.broker_sessions.config().session_timeout_ms;
+    let patience = Duration::from_millis(session_ms.unsigned_abs()) * 4 / 9;
+    let reply = timeout(patience, submitted)
         .await
+        .map_err(|_| ResponseError::RequestTimedOut)?
         .map_err(|error| refuse(part, error, "a heartbeat", id))?;
     part.broker_sessions
         .on_heartbeat_over(ctx.connection_id, id, epoch);

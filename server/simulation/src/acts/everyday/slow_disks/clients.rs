@@ -10,6 +10,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use futures_util::future::join_all;
 use highwater_replication::cluster::ClusterImage;
+use highwater_replication::cluster::slow_disks::HUNG;
 use highwater_storage::BrokerId;
 use simulation_machine::now_ms;
 use tokio::time::{sleep, timeout};
@@ -79,7 +80,9 @@ impl<'a> Clients<'a> {
     }
 
     /// Waits until `slow` is in sync again wherever the death of one of the `killed` has left no other two replicas.
-    pub(super) fn check_rejoins(&self, slow: i32, killed: &[i32], limit_ms: u64) {
+    pub(super) fn check_rejoins(&self, slow: i32, killed: &[i32], sync_ms: u64, limit_ms: u64) {
+        // A disk that was fenced as hung comes back only for the minimum, below which there are eligible replicas.
+        let is_hung = Duration::from_millis(sync_ms) >= HUNG;
         let is_missed = |image: &ClusterImage, name| {
             let partition = image.partition(name, 0).expect("the topic stays");
             let dead = (partition.replicas.iter()).filter(|id| killed.contains(&id.0));
@@ -87,10 +90,11 @@ impl<'a> Clients<'a> {
             dead.count() == 1
                 && partition.replicas.contains(&slow)
                 && !partition.isr.contains(&slow)
+                && !(is_hung && partition.eligible_leader_replicas.is_empty())
         };
         let end_ms = now_ms() + limit_ms;
-        while let Some(name) = (TOPICS.iter()).find(|name| is_missed(&image(self.cluster), **name))
-        {
+        let topics = || TOPICS.into_iter().chain(["__transaction_state"]);
+        while let Some(name) = topics().find(|name| is_missed(&image(self.cluster), *name)) {
             if now_ms() > end_ms {
                 story::fail(
                     "a slow replica rejoins when it is needed",

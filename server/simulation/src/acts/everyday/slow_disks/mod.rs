@@ -54,7 +54,7 @@ pub(super) fn one(cluster: &Cluster, rng: &mut Rng) {
         clients.work_during(adapted_ms, rng, event)
     });
     let killed = quorum::check_slow_voter_counts(cluster, id, sync_ms, rng);
-    clients.check_rejoins(id, &killed, quorum::failover_ms(sync_ms));
+    clients.check_rejoins(id, &killed, sync_ms, quorum::failover_ms(sync_ms));
     tracing::info!("the disk of node {id} is fast again");
     disk.set_sync_time(0);
     sleep(Duration::from_millis(sync_ms));

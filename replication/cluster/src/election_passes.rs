@@ -113,7 +113,7 @@ fn faster_isr(
         if isr.contains(id) {
             is_sound(id)
         } else {
-            !is_awaited(partition, *id)
+            !is_awaited(partition, *id, |it| rules.is_observer(it))
         }
     };
     partition.isr.iter().all(may_change).then_some(isr)

@@ -59,8 +59,8 @@ pub fn isr_without_slow(
     Some(ids.map(|(id, _)| *id).collect())
 }
 
-/// Whether a follower on `disk` stays out of an ISR whose members are on `others`, although it has caught up. One that
-/// would be fenced as hung again is no successor either, so only the minimum brings it back.
+/// Whether a follower on `disk` stays out of an ISR whose members are on `others`, although it has caught up. With one
+/// that is as slow as a hung disk every write would time out, so only the minimum brings that back.
 pub fn is_kept_out(disk: DiskState, others: &[DiskState], min_isr: usize) -> bool {
     let serving = count_serving(others.iter().copied());
     let is_spare = can_do_without_replica(serving, min_isr)
@@ -70,10 +70,16 @@ pub fn is_kept_out(disk: DiskState, others: &[DiskState], min_isr: usize) -> boo
 
 /// Whether a reassignment of `partition` may be waiting for the replica on `id` to be in sync, which it then has to be
 /// however slow it is. It waits for the replicas that it adds, and after those perhaps for all that stay.
-pub fn is_awaited(partition: &PartitionImage, id: BrokerId) -> bool {
+pub fn is_awaited(
+    partition: &PartitionImage,
+    id: BrokerId,
+    is_observer: impl Fn(BrokerId) -> bool,
+) -> bool {
     let (adding, removing) = (&partition.adding_replicas, &partition.removing_replicas);
     adding.contains(&id)
         || (!removing.is_empty()
             && !removing.contains(&id)
-            && adding.iter().all(|it| partition.isr.contains(it)))
+            && adding
+                .iter()
+                .all(|it| partition.isr.contains(it) || is_observer(*it)))
 }

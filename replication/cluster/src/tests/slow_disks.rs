@@ -139,6 +139,8 @@ fn a_reassignment_lets_a_slow_replica_in_only_when_it_may_be_waiting_for_it() {
         (&[1, 2], &[4], &[1, 2], false),
         (&[1, 2, 4], &[4], &[1, 2], true),
         (&[1, 2], &[4], &[3], false),
+        // Broker 5 is an observer.
+        (&[1, 2], &[5], &[2], true),
     ] {
         let partition = PartitionImage {
             isr: broker_ids(isr),
@@ -147,7 +149,7 @@ fn a_reassignment_lets_a_slow_replica_in_only_when_it_may_be_waiting_for_it() {
             ..partition(&on_brokers(&[1, 2, 3, 4], "2")).clone()
         };
         assert_eq!(
-            is_awaited(&partition, BrokerId(3)),
+            is_awaited(&partition, BrokerId(3), |id| id == BrokerId(5)),
             awaited,
             "{partition:?}"
         );

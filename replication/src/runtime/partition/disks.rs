@@ -99,9 +99,10 @@ impl Partition {
 
     /// Whether `follower` belongs outside this leader's ISR for its slow disk.
     pub(super) fn is_too_slow(&self, follower: BrokerId) -> bool {
+        let is_observer = |id| self.log.config().highwater_observer_replicas.contains(&id);
         self.context.follower_disks.worst().is_slow()
             && self.belongs_outside(follower)
-            && self.with_image(|it| is_awaited(it, follower)) != Some(true)
+            && self.with_image(|it| is_awaited(it, follower, is_observer)) != Some(true)
     }
 
     /// Whether the controller may replace this leader for its slow disk at any moment. That disk also delays the news, so

@@ -304,7 +304,9 @@ impl BrokerLifecycle {
                         };
                         Box::pin(async move {
                             let response = channel.call(&request).await;
-                            if let (Some(replicas), Ok(response)) = (replicas, &response) {
+                            if let (Some(replicas), Ok(response)) = (replicas, &response)
+                                && response.error_code == 0
+                            {
                                 replicas.set_asked_to_probe(response.probe.is_some());
                             }
                             answered(response)

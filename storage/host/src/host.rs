@@ -13,6 +13,7 @@ use std::time::SystemTime;
 
 use uuid::Uuid;
 
+use crate::read_errors::FileId;
 #[cfg(feature = "tokio")]
 use crate::socket::{self, BindOptions, BoundSocket, Connecting};
 use crate::system;
@@ -108,6 +109,9 @@ pub trait Host: Send + Sync + 'static {
     fn read_exact_at(&self, file: &File, buffer: &mut [u8], position: u64) -> io::Result<()> {
         file.read_exact_at(buffer, position)
     }
+
+    /// Called when a file has been mapped into memory at these addresses, before the map is read.
+    fn on_new_map(&self, _file: FileId, _addresses: Range<usize>) {}
 
     /// Writes at the file's cursor.
     fn write_all(&self, mut file: &File, bytes: &[u8]) -> io::Result<()> {
@@ -263,7 +267,7 @@ pub trait Host: Send + Sync + 'static {
 }
 
 /// The real operating system: the host with all default methods.
-struct System;
+pub(crate) struct System;
 
 /// Whether the process may use the blocks that are reserved for root. The root of a rootless container may not.
 static IS_ROOT: LazyLock<bool> = LazyLock::new(|| {

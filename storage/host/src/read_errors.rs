@@ -40,9 +40,13 @@ static WRITES: [WriteCount; 64] = [const { WriteCount(AtomicUsize::new(0)) }; 64
 #[repr(align(128))]
 struct Shard(Mutex<BTreeMap<usize, Arc<Mutex<Map>>>>);
 
+/// Device and inode, which a rename keeps.
+pub type FileId = (u64, u64);
+
 /// What is known of one registered memory map.
 struct Map {
     addresses: Range<usize>,
+    file_id: Option<FileId>,
     has_failed: bool,
     is_file_unreadable: Arc<AtomicBool>,
     source: Option<Arc<Source>>,
@@ -108,6 +112,7 @@ pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
     let start = map.as_ptr().addr();
     let known = Arc::new(Mutex::new(Map {
         addresses: start..start + map.len(),
+        file_id: None,
         has_failed: false,
         is_file_unreadable: Arc::clone(is_file_unreadable),
         source: None,
@@ -117,6 +122,26 @@ pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
     }));
     for Shard(maps) in shards_of(map) {
         lock(maps).insert(start, Arc::clone(&known));
+    }
+}
+
+/// Tells which file a newly registered map shows from the start.
+pub fn set_file(map: &[u8], id: FileId) {
+    let start = map.as_ptr().addr();
+    with_map(start, |map| map.file_id = Some(id));
+    crate::host::with(|host| host.on_new_map(id, start..start + map.len()));
+}
+
+/// Calls `visit` with the addresses of each map of a file, perhaps several times. The map stays during the call.
+#[cfg(feature = "testing")]
+pub(crate) fn for_each_map_of(id: FileId, visit: impl Fn(&Range<usize>)) {
+    for Shard(maps) in &MAPS {
+        for map in lock(maps).values() {
+            let map = lock(map);
+            if map.file_id == Some(id) {
+                visit(&map.addresses);
+            }
+        }
     }
 }
 

@@ -1,12 +1,17 @@
 //! Hosts and file operations for the tests of other crates.
 
+mod bad_blocks;
+
 use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 
+pub use bad_blocks::BadBlocks;
+
 use crate::host::{Host, enter};
+use crate::read_errors::FileId;
 
 /// Copies a file as a backup program does, so that a new file has a creation time of its own. On macOS, `std::fs::copy`
 /// makes a clone with that of the original.
@@ -16,9 +21,6 @@ pub fn copy_as_backup(from: &Path, to: &Path) -> io::Result<()> {
     io::copy(&mut original, &mut copy)?;
     copy.set_permissions(original.metadata()?.permissions())
 }
-
-/// Device and inode, which a rename keeps.
-type FileId = (u64, u64);
 
 fn id_of(metadata: &Metadata) -> FileId {
     (metadata.dev(), metadata.ino())

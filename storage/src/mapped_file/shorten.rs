@@ -103,6 +103,7 @@ impl Loan {
         let (file, all) = (file.metadata()?, 0..map.len());
         let key = (file.dev(), file.ino(), map.as_ptr().addr());
         read_errors::register(&map, is_unreadable);
+        read_errors::set_file(&map, (file.dev(), file.ino()));
         let lent = Mutex::default();
         let loan = Arc::new(Mapping {
             map,

@@ -9,7 +9,7 @@
 # `unoptimised`, a suite tests the release build.
 
 parts=(library cluster security tools drill clients loads optimised memory simulation docker chart browser install python examples
-  power-cuts portable foreign-targets)
+  damage power-cuts portable foreign-targets)
 
 # Filters of test names, which divide a test program among the gate and the parts.
 gate_cli=(stored_data:: recovery::)
@@ -24,6 +24,7 @@ long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atom
 
 suite=(cargo test -p compat-tests --no-fail-fast)
 search=(cargo test -p highwater-replication --test search)
+damage=(cargo test -p highwater-replication --test damage)
 # With test-features, the program is the one that `cargo test` has built.
 disk_full=(cargo test -p highwater-storage -p test-features --lib -- disk_full::)
 
@@ -79,6 +80,7 @@ part_gate() {
   read -ra other_crates <<<"$selection"
   step "the other crates, and seeds of the simulation" as_user cargo test --no-fail-fast "${other_crates[@]}"
   step "the search of replication" as_user "${search[@]}" -- --skip=deep_scopes
+  step "a sample of the enumeration of damage" as_user "${damage[@]}"
   step "the cost of requests" as_user cargo test --test cost
   step "stored data and recovery" as_user cargo test --test cli -- "${gate_cli[@]}"
   # The other modules of that program are those of the suite raw.
@@ -181,6 +183,11 @@ part_python() {
 part_examples() {
   release_build
   step "the helpers for Go, Java and Node.js" env HIGHWATER_BIN="${CARGO_TARGET_DIR:-target}/release/highwater" examples/check
+}
+
+part_damage() {
+  step "the enumeration of damage" again "the gate runs only a sample" \
+    env HIGHWATER_DAMAGE_SAMPLE=all "${damage[@]}" --profile simulation
 }
 
 part_power-cuts() {

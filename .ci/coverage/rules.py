@@ -79,7 +79,7 @@ def _other_than_programs(selection: Sequence[str]) -> Iterator[str]:
     """Cargo's arguments that may do more than select whole programs, as a filter or `--no-run` does."""
     words = iter(selection)
     for word in words:
-        if word in ("-p", "--exclude", "--test", "--bin"):
+        if word in ("-p", "--exclude", "--test", "--bin", "--profile"):
             next(words, None)
         elif word not in ("--workspace", "--lib", "--bins", "--doc", "--release", "--no-fail-fast"):
             yield word

@@ -4,16 +4,13 @@ use std::collections::VecDeque;
 use std::fs::File;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use bytes::Bytes;
 use highwater_host::{clock, fs, random};
 
 use super::format::{Contents, Entry, Numbers, Tail, encode_round};
 use crate::errors::{StorageError, if_found};
 use crate::free_space::Appender;
 use crate::log_dir::LogDir;
-use crate::mapped_file::MappedFile;
 use crate::types::TopicPartition;
 
 const NAME_PREFIX: &str = "journal-";
@@ -41,6 +38,10 @@ pub(super) struct OpenFile {
     position: u64,
     len: u64,
     max_bytes: u64,
+    /// Whether it has nothing but zeros, not even rounds of an earlier use.
+    is_blank: bool,
+    /// Since when it is known that it may have deleted records.
+    deleted_since_ms: Option<i64>,
 }
 
 /// A file that takes no more rounds, and waits until the segments have what it holds.
@@ -48,8 +49,19 @@ pub(super) struct OpenFile {
 pub(super) struct FullFile {
     id: u64,
     pub(super) last_round: u64,
+    /// How much of the file its rounds took.
+    used_bytes: u64,
+    has_deleted_records: bool,
     /// It is kept for the operator, since a replay may have left some of its records out.
     is_damaged: bool,
+}
+
+/// Whether a round counts towards the size at which its file is full.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Room {
+    Counted,
+    /// For what a release carries over, which would otherwise fill the next file, and call for the next release.
+    Extra,
 }
 
 #[derive(Debug, Default)]
@@ -65,62 +77,32 @@ fn path_of(log_dir: &Path, id: u64) -> PathBuf {
     log_dir.join(name_of(id))
 }
 
-fn name_of(id: u64) -> String {
+pub(super) fn name_of(id: u64) -> String {
     format!("{NAME_PREFIX}{id:016x}")
 }
 
-fn id_of(name: &str) -> Option<u64> {
+pub(super) fn id_of(name: &str) -> Option<u64> {
     let id = u64::from_str_radix(name.strip_prefix(NAME_PREFIX)?, 16).ok()?;
     (name == name_of(id)).then_some(id)
 }
 
-/// Maps the file `id` of `log_dir`. The file tells later whether all of it could be read.
-fn map(log_dir: &Arc<Path>, id: u64) -> Result<(MappedFile, Bytes), StorageError> {
-    let file = MappedFile::new(Arc::clone(log_dir), name_of(id));
-    let bytes = file.file_len().and_then(|len| {
-        let map = file.map_sequential(len, false)?;
-        Ok(map.slice(0..len as usize))
-    });
-    match bytes {
-        Ok(bytes) => Ok((file, bytes)),
-        Err(error) => Err(StorageError::io("read", file.path(), error)),
-    }
-}
-
 impl Files {
-    /// Reads the files that an earlier process has left in `log_dir`, and changes none.
-    pub(super) fn read(log_dir: &Path) -> Result<(Self, Contents), StorageError> {
-        let failed = |error| StorageError::io("list", log_dir, error);
-        let (dir, mut mapped, mut found) = (Arc::from(log_dir), Vec::new(), Vec::new());
-        for entry in fs::read_dir(log_dir).map_err(failed)? {
-            let entry = entry.map_err(failed)?;
-            if let Some(id) = entry.file_name().to_str().and_then(id_of)
-                && entry.path().is_file()
-            {
-                let (file, bytes) = map(&dir, id)?;
-                mapped.push(file);
-                found.push((id, bytes));
-            }
-        }
-        let contents = Contents::of(&found);
-        if let Some(file) = mapped.iter().find(|file| file.is_unreadable()) {
-            let error = highwater_host::read_errors::unreadable();
-            return Err(StorageError::io("read", file.path(), error));
-        }
-        let full = contents
-            .last_rounds
-            .iter()
-            .map(|&(id, last_round)| FullFile {
-                id,
-                last_round,
-                is_damaged: contents.is_damaged && last_round > 0,
-            });
+    /// The files of an earlier process, with these `contents`.
+    pub(super) fn found(contents: &Contents) -> Self {
+        let full = contents.ends.iter().map(|end| FullFile {
+            id: end.file_id,
+            last_round: end.last_round,
+            used_bytes: 0,
+            // Nobody knows what lies behind their rounds.
+            has_deleted_records: true,
+            is_damaged: contents.is_damaged && end.last_round > 0,
+        });
         let mut files = Self {
             full: full.collect(),
             ..Self::default()
         };
         files.numbers.own = files.full.back().map_or(0, |file| file.last_round);
-        Ok((files, contents))
+        files
     }
 
     /// The number of the next round.
@@ -135,7 +117,7 @@ impl Files {
     /// Whether a round of about `bytes` may be written: it needs no third file, and no space that producers lack.
     pub(super) fn claim_room(&self, log_dir: &LogDir, bytes: usize) -> bool {
         let growth = match self.open.front() {
-            // A third file is only for cuts.
+            // A third file is only for cuts, and for what a release carries over.
             _ if self.full.len() >= 2 => return false,
             Some(file) => file.len_after(bytes as u64) - file.len,
             None => GROWTH_BYTES.0 + bytes as u64,
@@ -149,7 +131,7 @@ impl Files {
     pub(super) fn write_round<'a>(
         &mut self,
         log_dir: &LogDir,
-        number: u64,
+        (number, room): (u64, Room),
         entries: impl Iterator<Item = (&'a TopicPartition, Entry<&'a Tail>)>,
     ) -> Result<(), StorageError> {
         log_dir.check_not_gone()?;
@@ -158,7 +140,11 @@ impl Files {
             Some(file) => file,
             None => OpenFile::begin(log_dir, None)?,
         };
-        let written = file.write(log_dir, encode_round(file.id, self.numbers, entries));
+        let round = encode_round(file.id, self.numbers, entries);
+        if room == Room::Extra {
+            file.max_bytes += round.len() as u64;
+        }
+        let written = file.write(log_dir, round);
         if written.is_ok() {
             self.numbers.last_synced = number;
         }
@@ -174,6 +160,8 @@ impl Files {
         self.full.push_back(FullFile {
             id: file.id,
             last_round: self.numbers.own,
+            used_bytes: file.position,
+            has_deleted_records: file.deleted_since_ms.is_some(),
             is_damaged: false,
         });
     }
@@ -183,6 +171,27 @@ impl Files {
         while let Some(file) = self.open.pop_front() {
             self.close(&file);
         }
+    }
+
+    /// Notes that any file may have deleted records, which its release must not leave in it.
+    pub(super) fn on_records_deleted(&mut self, now_ms: i64) {
+        for file in self.open.iter_mut().filter(|file| !file.is_blank) {
+            file.deleted_since_ms.get_or_insert(now_ms);
+        }
+        for file in &mut self.full {
+            file.has_deleted_records = true;
+        }
+    }
+
+    /// Makes the first open file a full one, if it or the next has had deleted records since a time that `is_long_ago`.
+    /// Returns whether it has. It waits while another file is full, since the rounds need one.
+    pub(super) fn close_for_erasure(&mut self, is_long_ago: impl Fn(i64) -> bool) -> bool {
+        let mut times = self.open.iter().filter_map(|file| file.deleted_since_ms);
+        let is_due = self.full.is_empty() && times.any(is_long_ago);
+        if is_due && let Some(file) = self.open.pop_front() {
+            self.close(&file);
+        }
+        is_due
     }
 
     /// Whether the oldest full file is needed again once it is released.
@@ -209,7 +218,7 @@ impl FullFile {
             if_found(fs::rename(&path, path.with_extension("damaged")))
                 .map_err(|error| StorageError::io("rename", &path, error))?;
         } else if reuses {
-            match OpenFile::begin(log_dir, Some(&path)) {
+            match self.reuse(log_dir, &path) {
                 Ok(file) => return Ok(Some(file)),
                 Err(error) => {
                     tracing::warn!(%error, "cannot use a journal file again, removing it")
@@ -219,6 +228,23 @@ impl FullFile {
         if_found(fs::remove_file(&path))
             .map_err(|error| StorageError::io("remove", &path, error))?;
         log_dir.sync_names().map(|()| None)
+    }
+
+    /// Gives the file at `path` a new id, and erases it if it has deleted records.
+    fn reuse(self, log_dir: &LogDir, path: &Path) -> Result<OpenFile, StorageError> {
+        let mut file = OpenFile::begin(log_dir, Some(path))?;
+        if self.has_deleted_records
+            && let Err(error) = file.erase(self.used_bytes)
+        {
+            let path = path_of(log_dir.path(), file.id);
+            let removed = fs::remove_file(&path);
+            return Err(StorageError::io(
+                "erase",
+                &path,
+                removed.err().unwrap_or(error),
+            ));
+        }
+        Ok(file)
     }
 }
 
@@ -253,7 +279,26 @@ impl OpenFile {
             position: 0,
             len,
             max_bytes: limits.fold(MAX_FILE_BYTES, u64::min),
+            is_blank: len == 0,
+            deleted_since_ms: None,
         })
+    }
+
+    /// Leaves nothing in the file but up to `len` zeros, which spare its next rounds the growth.
+    fn erase(&mut self, len: u64) -> std::io::Result<()> {
+        self.len = self.len.min(len);
+        fs::set_len(&self.file, self.len)?;
+        let zeros = [0; GROWTH_PIECE_BYTES];
+        for at in (0..self.len).step_by(zeros.len()) {
+            // A round waits for all that the disk has been given before it.
+            if at > 0 && at.is_multiple_of(GROWTH_BYTES.1) {
+                fs::sync_data(&self.file)?;
+            }
+            let bytes = zeros.len().min((self.len - at) as usize);
+            fs::write_all_at(&self.file, &zeros[..bytes], at)?;
+        }
+        self.is_blank = true;
+        fs::sync_data(&self.file)
     }
 
     /// The length of the file once it has a further round of `bytes`.
@@ -274,7 +319,7 @@ impl OpenFile {
             round.resize((len - position) as usize, 0);
             piece_bytes = GROWTH_PIECE_BYTES;
         }
-        (self.position, self.len) = (position + bytes, len);
+        (self.position, self.len, self.is_blank) = (position + bytes, len, false);
         let mut pieces = (position..)
             .step_by(piece_bytes)
             .zip(round.chunks(piece_bytes));

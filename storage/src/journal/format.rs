@@ -8,11 +8,15 @@
 //! | round | file id (8), CRC-32C (4) and length (4) of the rest, number (8), number of the last synced round (8), entries |
 //! | entry | length (2) and bytes of the topic's name, partition (4), first offset (8), length of the batches (4) |
 //! | the rest of an entry with batches | topic id (16), base offset of the segment (8), position (4), size, leader epoch and checksum of the previous batch (12), the batches |
+//! | the rest of an entry with the length 2^32 - 1, which says that the log is synced below the offset | topic id (16) |
+//!
+//! An entry with the length 0 is a cut.
 //!
 //! The file id is random, is in the file's name, and changes with each use. So neither an old round nor the bytes of a
 //! record can pass for a round.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use memchr::memmem::Finder;
@@ -23,6 +27,8 @@ use crate::types::{TopicId, TopicPartition};
 
 /// The file id, checksum and length.
 const FRAME_BYTES: usize = 16;
+/// In the place of the length of an entry's batches.
+const SYNCED: u32 = u32::MAX;
 
 /// The place in a log right behind a batch, or [before the first](Self::FIRST).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,6 +81,14 @@ impl Tail {
         })
     }
 
+    /// How far the log is durable once the journal has this tail.
+    pub(super) fn synced(&self) -> Synced {
+        Synced {
+            topic_id: self.topic_id,
+            offset: self.end().previous.next_offset,
+        }
+    }
+
     /// Drops the batches that reach `offset`.
     fn cut(&mut self, offset: i64) {
         let batches = Batches::new(&self.batches).map_while(Result::ok);
@@ -84,12 +98,26 @@ impl Tail {
     }
 }
 
+/// The batches of a log below `offset` have been durable, so damage among them is no torn write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Synced {
+    pub(crate) topic_id: TopicId,
+    pub(crate) offset: i64,
+}
+
+impl Synced {
+    pub(super) fn cut(&mut self, offset: i64) {
+        self.offset = self.offset.min(offset);
+    }
+}
+
 /// What a round says about one log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Entry<T> {
     Tail(T),
     /// The batches of earlier entries that reach this offset have left the log.
     Cut(i64),
+    Synced(Synced),
 }
 
 /// Orders the rounds of a journal.
@@ -118,6 +146,11 @@ pub(super) fn encode_round<'a>(
             Entry::Cut(offset) => {
                 out.put_i64(offset);
                 out.put_u32(0);
+            }
+            Entry::Synced(synced) => {
+                out.put_i64(synced.offset);
+                out.put_u32(SYNCED);
+                out.put_u128(synced.topic_id.0.as_u128());
             }
             Entry::Tail(tail) => {
                 let previous = tail.place.previous;
@@ -159,8 +192,12 @@ fn decode_entry(bytes: &mut Bytes) -> Option<(TopicPartition, Entry<Tail>)> {
     if len == 0 {
         return Some((name, Entry::Cut(offset)));
     }
+    let topic_id = TopicId(Uuid::from_u128(bytes.try_get_u128().ok()?));
+    if len == SYNCED {
+        return Some((name, Entry::Synced(Synced { topic_id, offset })));
+    }
     let tail = Tail {
-        topic_id: TopicId(Uuid::from_u128(bytes.try_get_u128().ok()?)),
+        topic_id,
         place: Place {
             segment_base_offset: bytes.try_get_i64().ok()?,
             position: bytes.try_get_u32().ok()?,
@@ -176,13 +213,32 @@ fn decode_entry(bytes: &mut Bytes) -> Option<(TopicPartition, Entry<Tail>)> {
     Some((name, Entry::Tail(tail)))
 }
 
+/// Where the whole rounds of a file end.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct FileEnd {
+    pub(super) file_id: u64,
+    /// The number of the last round, or 0.
+    pub(super) last_round: u64,
+    /// The bytes behind that round which decide whether there is a further one.
+    pub(super) next_round: Range<usize>,
+}
+
+/// The bytes of the round that may begin at `start` in the file `file_id`: only its frame, if that is not one.
+fn extent_of_round(file_id: u64, bytes: &[u8], start: usize) -> Range<usize> {
+    let frame = bytes[start..].strip_prefix(&file_id.to_be_bytes());
+    let len = frame.and_then(|rest| rest.get(4..)?.try_get_u32().ok());
+    start..start + FRAME_BYTES + len.unwrap_or(0) as usize
+}
+
 /// What the files of a journal hold.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Contents {
     /// For each log that is named, the tails that no cut has removed, oldest first.
     pub(super) tails: BTreeMap<TopicPartition, Vec<Tail>>,
-    /// The id of each file, with the number of its last round or 0. The oldest comes first.
-    pub(super) last_rounds: Vec<(u64, u64)>,
+    /// For each log, what its last entries say of how far it was synced.
+    pub(super) synced: BTreeMap<TopicPartition, Synced>,
+    /// The oldest file comes first.
+    pub(super) ends: Vec<FileEnd>,
     /// Whether a round that was synced cannot be read.
     pub(super) is_damaged: bool,
 }
@@ -208,13 +264,21 @@ impl Contents {
                     rounds.push((last, last_synced.unwrap_or(0), body));
                 }
             }
-            contents.last_rounds.push((*file_id, last));
+            contents.ends.push(FileEnd {
+                file_id: *file_id,
+                last_round: last,
+                next_round: extent_of_round(*file_id, bytes, end),
+            });
         }
-        contents.last_rounds.sort_by_key(|(_, last)| *last);
+        contents.ends.sort_by_key(|end| end.last_round);
         rounds.sort_by_key(|(own, ..)| *own);
         let mut before = u64::MAX;
         for (own, last_synced, entries) in rounds {
-            contents.is_damaged |= last_synced > before;
+            if last_synced > before {
+                contents.is_damaged = true;
+                // The lost round may have been a cut.
+                contents.synced.clear();
+            }
             contents.add(entries);
             before = own;
         }
@@ -227,13 +291,20 @@ impl Contents {
                 self.is_damaged = true;
                 return;
             };
-            let tails = self.tails.entry(name).or_default();
+            let tails = self.tails.entry(name.clone()).or_default();
             match entry {
-                Entry::Tail(tail) => tails.push(tail),
-                Entry::Cut(offset) => tails.retain_mut(|tail| {
-                    tail.cut(offset);
-                    !tail.batches.is_empty()
-                }),
+                Entry::Tail(tail) => {
+                    self.synced.insert(name, tail.synced());
+                    tails.push(tail);
+                }
+                Entry::Synced(synced) => _ = self.synced.insert(name, synced),
+                Entry::Cut(offset) => {
+                    self.synced.entry(name).and_modify(|it| it.cut(offset));
+                    tails.retain_mut(|tail| {
+                        tail.cut(offset);
+                        !tail.batches.is_empty()
+                    });
+                }
             }
         }
     }

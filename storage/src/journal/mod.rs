@@ -4,12 +4,14 @@
 //! but the next start after a crash, which [puts back](crate::log) what the segments have lost. Rounds go into one of
 //! two files. When that is full, its logs sync their segments, and the file is *released* for new rounds.
 //!
+//! The journal also says [how far each log was synced](synced), and [erases deleted records](erasure).
+//!
 //! # Invariants
 //!
 //! - A tail continues what is durable already, in a segment whose name is durable. So a replay creates no file.
 //! - Before a log gives offsets to other records, and before another log takes its name, the journal has a *cut* that
-//!   ends the earlier tails there.
-//! - Files are released from the oldest on, so no tail outlasts its cut.
+//!   ends the earlier entries there.
+//! - Files are released from the oldest on, so no entry outlasts its cut.
 //! - A file is released only when the segments of all its logs are synced. A log that cannot be opened or synced keeps
 //!   it until the next start. The other logs then sync their own segments.
 //!
@@ -18,16 +20,20 @@
 //! The lock of the files is held during a round, and taken before that of the logs. Whoever holds either takes no lock
 //! of a log but the one around its synced place.
 
+mod erasure;
 mod files;
 mod format;
+mod reading;
+mod synced;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use files::Files;
-use format::{Contents, Entry};
+use erasure::Copied;
+use files::{Files, Room};
+use format::{Contents, Entry, Synced};
 pub(crate) use format::{Place, Tail};
 use parking_lot::Mutex;
 
@@ -40,6 +46,12 @@ const RELEASE_STEPS: usize = 32;
 
 /// A log, as the journal sees it.
 pub(crate) trait Journaled: Send + Sync + std::fmt::Debug {
+    fn name(&self) -> &TopicPartition;
+
+    /// How far the log is synced, if it is open in `log_dir` and that is beyond its recovery point. Takes no lock. It
+    /// must be lowered before the [cut](Journal::cut) that takes it back.
+    fn synced_beyond_recovery_point(&self, log_dir: &LogDir) -> Option<i64>;
+
     /// Asks the kernel to write the segments, so that the syncs of many logs have little to wait for.
     fn start_segment_writeback(&self);
 
@@ -60,20 +72,36 @@ pub(crate) trait Waiting {
 }
 
 /// What the journal's files may hold of one partition.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Held {
     last_round: u64,
-    /// No tail reaches this offset.
+    /// No entry goes beyond this offset.
     end_offset: i64,
+    /// Whether there are tails that the segments may not have on disk.
+    has_tails: bool,
+    /// What the latest entry says.
+    synced: Option<Synced>,
+    /// The round of that entry; 0 if an earlier process has written it.
+    synced_round: u64,
     owner: Owner,
 }
 
-#[derive(Debug)]
+impl Held {
+    /// Notes that the round `number` is about to say that the log is `synced`.
+    fn on_entry(&mut self, number: u64, synced: Synced) {
+        (self.last_round, self.synced_round) = (number, number);
+        self.end_offset = self.end_offset.max(synced.offset);
+        self.synced = Some(synced);
+    }
+}
+
+#[derive(Debug, Default)]
 enum Owner {
     /// The log has yet to replay these tails of an earlier process.
     Unopened(Vec<Tail>),
     Open(Weak<dyn Journaled>),
     /// The log has left the directory.
+    #[default]
     Gone,
 }
 
@@ -81,6 +109,8 @@ enum Owner {
 pub(crate) struct Journal {
     files: Mutex<Files>,
     logs: Mutex<BTreeMap<TopicPartition, Held>>,
+    /// Held for moments only, and no other lock is taken meanwhile.
+    copied: Mutex<Copied>,
     /// Held to release files.
     releasing: Mutex<()>,
     /// Whether a file has become full since the last [`Self::take_release_due`].
@@ -94,7 +124,8 @@ impl Journal {
     /// Reads the journal of `log_dir`. One that is there after a clean shutdown is outdated: a broker that knows no
     /// journal has run since.
     pub(crate) fn open(log_dir: &Path, was_clean: bool) -> Result<Self, StorageError> {
-        let (files, mut contents) = Files::read(log_dir)?;
+        let mut contents = reading::read(log_dir)?;
+        let files = Files::found(&contents);
         if was_clean {
             contents = Contents::default();
         }
@@ -105,15 +136,21 @@ impl Journal {
             );
         }
         let last_round = files.full.back().map_or(0, |file| file.last_round);
-        let held = |tails| Held {
-            last_round,
-            // The last cut may not have been synced.
-            end_offset: i64::MAX,
-            owner: Owner::Unopened(tails),
-        };
-        let logs = contents.tails.into_iter();
+        let logs = contents.tails.into_iter().map(|(name, tails)| {
+            let held = Held {
+                last_round,
+                // The last cut may not have been synced.
+                end_offset: i64::MAX,
+                has_tails: !tails.is_empty(),
+                synced: contents.synced.get(&name).copied(),
+                synced_round: 0,
+                owner: Owner::Unopened(tails),
+            };
+            (name, held)
+        });
         Ok(Self {
-            logs: Mutex::new(logs.map(|(name, tails)| (name, held(tails))).collect()),
+            logs: Mutex::new(logs.collect()),
+            copied: Mutex::default(),
             is_release_due: AtomicBool::new(!files.full.is_empty()),
             files: Mutex::new(files),
             releasing: Mutex::default(),
@@ -171,20 +208,17 @@ impl Journal {
         let mut logs = self.logs.lock();
         waiting.retain(Waiting::is_current);
         for it in &*waiting {
-            let known = logs.get(it.name()).map_or(0, |held| held.end_offset);
-            let held = Held {
-                last_round: number,
-                end_offset: known.max(it.tail().end().previous.next_offset),
-                owner: Owner::Open(it.log()),
-            };
-            logs.insert(it.name().clone(), held);
+            let held = logs.entry(it.name().clone()).or_default();
+            held.on_entry(number, it.tail().synced());
+            (held.has_tails, held.owner) = (true, Owner::Open(it.log()));
+            (self.copied.lock()).add(it.name(), it.tail().place.previous.next_offset);
         }
         drop(logs);
         if waiting.is_empty() {
             return Ok(true);
         }
         let entries = waiting.iter().map(|it| (it.name(), Entry::Tail(it.tail())));
-        match self.write(&mut files, log_dir, number, entries) {
+        match self.write(&mut files, log_dir, (number, Room::Counted), entries) {
             Err(error) if error.is_shortage() => Ok(false),
             written => written.map(|()| true),
         }
@@ -194,19 +228,19 @@ impl Journal {
         &self,
         files: &mut Files,
         log_dir: &LogDir,
-        number: u64,
+        round: (u64, Room),
         entries: impl Iterator<Item = (&'a TopicPartition, Entry<&'a Tail>)>,
     ) -> Result<(), StorageError> {
         let full = files.full.len();
-        let written = files.write_round(log_dir, number, entries);
+        let written = files.write_round(log_dir, round, entries);
         if files.full.len() > full {
             self.is_release_due.store(true, Ordering::Release);
         }
         written.inspect_err(|error| log_dir.note_error(error))
     }
 
-    /// Makes sure that no replay brings back batches of the logs `names` that reach `offset`. It writes only if the
-    /// journal may have such batches.
+    /// Makes sure that no replay brings back batches of the logs `names` that reach `offset`, and that no start
+    /// expects them. It writes only if the journal may have such entries.
     pub(crate) fn cut(
         &self,
         log_dir: &LogDir,
@@ -226,11 +260,12 @@ impl Journal {
         let mut files = self.files.lock();
         let number = files.next_round();
         let entries = names.iter().map(|name| (*name, Entry::Cut(offset)));
-        self.write(&mut files, log_dir, number, entries)?;
+        self.write(&mut files, log_dir, (number, Room::Counted), entries)?;
         let mut logs = self.logs.lock();
         for name in names {
             if let Some(held) = logs.get_mut(name) {
                 held.end_offset = held.end_offset.min(offset);
+                held.synced.iter_mut().for_each(|synced| synced.cut(offset));
             }
         }
         Ok(())
@@ -247,6 +282,7 @@ impl Journal {
             if let Some(held) = logs.get_mut(name) {
                 held.owner = Owner::Gone;
             }
+            self.on_deleted_below(name, i64::MAX);
         }
         drop(logs);
         self.cut(log_dir, names, 0)
@@ -290,6 +326,7 @@ impl Journal {
                     log.sync_segments_below(*end_offset)?;
                 }
             }
+            self.carry_over(log_dir, oldest.last_round);
             let reuses = reuses && self.files.lock().needs_another();
             let reused = oldest.release(log_dir, reuses)?;
             self.files.lock().on_released(reused);
@@ -300,7 +337,7 @@ impl Journal {
     /// The logs that have tails in the journal. Fails if one of them is not open.
     fn owners(&self, log_dir: &LogDir) -> Result<Vec<LogWithTails>, StorageError> {
         let mut owners = Vec::new();
-        for (name, held) in &*self.logs.lock() {
+        for (name, held) in self.logs.lock().iter().filter(|(_, held)| held.has_tails) {
             let log = match &held.owner {
                 Owner::Gone => continue,
                 Owner::Unopened(_) => None,

@@ -123,6 +123,8 @@ impl Log {
             self.sync_dir()?;
         }
         self.on_durable(synced.resets, end_offset, end);
+        // The next sweep tells the journal.
+        self.note_use();
         Ok(())
     }
 

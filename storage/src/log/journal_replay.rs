@@ -21,17 +21,23 @@ use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, BatchId, Batches, ver
 use crate::segment::{LOG_SUFFIX, Segment, file_name};
 
 impl OpenLog {
-    /// The tails that the journal has of this log, without those of another topic with the same name.
-    pub(super) fn journaled_tails(&self) -> Result<Vec<Tail>, StorageError> {
-        let mut tails = self.log_dir.journal.tails_of(&self.topic_partition);
-        if !tails.is_empty() {
+    /// The tails that the journal has of this log, and the offset below which it knows the log to have been synced.
+    /// Entries of another topic with the same name do not count.
+    pub(super) fn journaled(&self) -> Result<(Vec<Tail>, i64), StorageError> {
+        let (journal, name) = (&self.log_dir.journal, &self.topic_partition);
+        let (mut tails, mut synced) = (journal.tails_of(name), journal.synced_of(name));
+        if !tails.is_empty() || synced.is_some() {
             match read_partition_metadata(&self.dir) {
-                Ok(Some(topic_id)) => tails.retain(|tail| tail.topic_id == topic_id),
+                Ok(Some(topic_id)) => {
+                    tails.retain(|tail| tail.topic_id == topic_id);
+                    synced.take_if(|synced| synced.topic_id != topic_id);
+                }
                 Ok(None) | Err(StorageError::Corrupt { .. }) => {}
                 Err(error) => return Err(error),
             }
         }
-        Ok(tails)
+        let tails_end = tails.last().map_or(0, |it| it.end().previous.next_offset);
+        Ok((tails, tails_end.max(synced.map_or(0, |it| it.offset))))
     }
 }
 

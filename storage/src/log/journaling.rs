@@ -1,5 +1,6 @@
 //! Making the small tails of many logs durable with one sync of their directory's [journal](crate::journal).
 
+use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Weak};
 
 use super::Log;
@@ -105,6 +106,20 @@ fn write_round(log_dir: &LogDir, mut round: Vec<CopiedTail<'_>>, outcomes: &mut 
     }
 }
 
+/// The periodic work on the journal of `log_dir`, whose `logs` are in use: it learns how far they are synced and what
+/// they have deleted, and releases files.
+pub(crate) fn sweep_journal(log_dir: &LogDir, logs: &[Arc<Log>], now_ms: i64) {
+    let mut with_ids = Vec::<(_, Arc<dyn Journaled>)>::new();
+    for log in logs {
+        (log_dir.journal).on_deleted_below(&log.topic_partition, log.log_start_offset());
+        if let Some(topic_id) = log.topic_id() {
+            with_ids.push((topic_id, Arc::<Log>::clone(log)));
+        }
+    }
+    log_dir.journal.record_synced(log_dir, &with_ids);
+    log_dir.journal.sweep(log_dir, now_ms);
+}
+
 impl Log {
     /// Whether [`flush_owed_together`] would leave no flush owed now, if the journal has room.
     pub fn fits_journal(&self) -> bool {
@@ -159,6 +174,16 @@ fn tail_bytes(place: Place, active: &Segment) -> u32 {
 }
 
 impl Journaled for Log {
+    fn name(&self) -> &TopicPartition {
+        &self.topic_partition
+    }
+
+    fn synced_beyond_recovery_point(&self, log_dir: &LogDir) -> Option<i64> {
+        let is_here = self.lies_in(log_dir) && self.check_open().is_ok();
+        Some(self.synced_offset.load(SeqCst))
+            .filter(|offset| is_here && *offset > self.recovery_point())
+    }
+
     fn start_segment_writeback(&self) {
         (self.unsynced_segments().iter()).for_each(|segment| segment.start_all_writeback());
     }

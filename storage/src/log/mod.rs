@@ -107,6 +107,7 @@ pub(crate) use future::FutureLog;
 use highwater_host::aside;
 pub(crate) use holes::check_complete;
 pub(crate) use idle::LogsInUse;
+pub(crate) use journaling::sweep_journal;
 pub use journaling::{JournalRelease, RoundOutcome, flush_owed_together};
 pub(crate) use listing::LOG_STATE_FILES;
 pub use next_record::NextRecord;

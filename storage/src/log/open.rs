@@ -81,7 +81,7 @@ impl OpenLog {
             .then(|| RecoveryMark::read(&dir))
             .flatten()
             .filter(|mark| mark.fits(&segments, self.recovery_point));
-        let tails = self.journaled_tails()?;
+        let (tails, journaled_below) = self.journaled()?;
         let marked_below = mark.as_ref().map_or(0, RecoveryMark::offset);
         if replay(
             &dir,
@@ -91,7 +91,6 @@ impl OpenLog {
         )? {
             segments = self.open_segments(&dir, &listing)?;
         }
-        let journaled_below = tails.last().map_or(0, |it| it.end().previous.next_offset);
         let synced_below = self.recovery_point.max(journaled_below);
         let on_disk = OnDisk {
             flushed_below: self.recovery_point.max(marked_below),

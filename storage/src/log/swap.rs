@@ -104,6 +104,7 @@ impl Log {
             .inspect_err(|error| self.set_failed(error.clone()))?;
         new.txn_index.assume_same_as(&cleaned.txn_index);
         rewrites.swaps += 1;
+        (self.location().log_dir.journal).on_deleted_below(&self.topic_partition, end_offset);
         {
             let _writer = self.writer.lock();
             let at = segments.index_for(base_offset);

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use super::LogManager;
 use crate::checkpoint::{CleanShutdownMark, SyncedSegments};
 use crate::errors::StorageError;
-use crate::log::{Log, limit_truncated_files};
+use crate::log::{Log, limit_truncated_files, sweep_journal};
 use crate::mapped_file::recall_deleted;
 use crate::types::TopicPartition;
 
@@ -45,8 +45,8 @@ impl LogManager {
     }
 
     /// Flushes logs whose `flush.ms` is over and segments that were rolled, builds damaged indexes again, and
-    /// closes idle files. Syncs the log directory if partitions were created or deleted, and releases the journal's
-    /// full files. Takes logs offline whose files were removed from outside.
+    /// closes idle files. Syncs the log directory if partitions were created or deleted, and
+    /// keeps the journal up to date. Takes logs offline whose files were removed from outside.
     ///
     /// Each [directory](Self::dir_count) has a call of its own, by its number, so that a slow disk holds up no other.
     pub fn run_flush(&self, dir: usize, now_ms: i64) {
@@ -73,7 +73,7 @@ impl LogManager {
                 tracing::error!(topic_partition = %log.topic_partition(), %error, "flush failed");
             }
         });
-        log_dir.journal.release_full_files(log_dir);
+        sweep_journal(log_dir, &logs, now_ms);
     }
 
     /// Removes deleted segments and partition directories whose `file.delete.delay.ms` is over; all of them if their

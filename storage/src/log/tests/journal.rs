@@ -16,6 +16,9 @@ use crate::producer_state::TxnCheck;
 use crate::record_batch::Effort;
 use crate::types::TopicId;
 
+mod erasure;
+mod synced;
+
 fn create(logs: &LogManager, index: i32, topic_id: u128) -> Arc<Log> {
     let (name, id) = (
         TopicPartition::new("t", index),
@@ -128,7 +131,11 @@ fn one_sync_serves_all_small_tails_and_moves_no_recovery_point() {
     assert!(matches!(outcomes[0], RoundOutcome::Refused) && all[0].is_flush_owed());
     assert!((all[1..].iter()).all(|log| (log.synced_offset(), log.recovery_point()) == (2, 0)));
     (0..3).for_each(|_| logs.run_flush(0, NOW_MS));
-    assert_eq!(*disk.syncs.lock(), 1);
+    assert_eq!(
+        *disk.syncs.lock(),
+        2,
+        "a round, and how far the first log is synced"
+    );
     let [file] = &journal_files(root.path())[..] else {
         panic!("one file is enough");
     };
@@ -327,6 +334,35 @@ fn a_damaged_journal_leaves_its_logs_incomplete_until_they_have_a_leader() {
 }
 
 #[test]
+fn an_unreadable_block_of_the_journal_costs_at_most_its_own_rounds() {
+    const ROUNDS: i64 = 500;
+    for (place, is_loss) in [("first", true), ("last", true), ("unused", false)] {
+        let (root, (_disk, _entered)) = (tempfile::tempdir().unwrap(), enter_disk());
+        crash_after(root.path(), |_, log| _ = write(log, 0..ROUNDS));
+        let path = journal_files(root.path()).remove(0);
+        let bytes = std::fs::read(&path).unwrap();
+        let position = match place {
+            "first" => 0,
+            "last" => bytes.iter().rposition(|byte| *byte != 0).unwrap(),
+            _ => bytes.len() - 1,
+        };
+        if place != "last" {
+            let kept = if is_loss { 200 } else { 1 };
+            let len = (0..kept).map(|value| batch(value, 1).len()).sum();
+            change_segment(root.path(), |bytes| bytes.truncate(len));
+        }
+        let disk = highwater_host::testing::BadBlocks::new();
+        let _entered = highwater_host::enter(disk.clone());
+        disk.add(&path, position as u64).unwrap();
+        let (logs, log) = start(root.path());
+        assert_eq!(values(&log), Vec::from_iter(0..ROUNDS), "{place}");
+        assert_eq!(log.is_incomplete(), is_loss, "{place}");
+        logs.run_flush(0, NOW_MS);
+        assert_eq!(write(&log, 0..3), 2);
+    }
+}
+
+#[test]
 fn a_log_that_ends_before_its_tails_is_incomplete_and_never_gets_them_later() {
     let root = tempfile::tempdir().unwrap();
     crash_after(root.path(), |_, log| _ = write(log, 0..5));
@@ -364,6 +400,13 @@ fn a_failed_sync_takes_the_logs_of_its_round_offline_and_a_full_disk_none() {
     }
 }
 
+/// Keeps `t-0` from being opened, until the returned directory is removed.
+fn obstruct(root: &Path) -> PathBuf {
+    let obstacle = root.join("t-0/holes");
+    std::fs::create_dir(&obstacle).unwrap();
+    obstacle
+}
+
 /// Limits a file of the journal to 960 bytes.
 fn use_small_files(logs: &LogManager) {
     drop(logs.start_upkeep(UpkeepSettings {
@@ -398,8 +441,7 @@ fn a_log_that_cannot_be_opened_keeps_its_tails_and_holds_up_no_other() {
     let root = tempfile::tempdir().unwrap();
     crash_after(root.path(), |_, log| _ = write(log, 0..5));
     keep_batches(root.path(), 1);
-    let obstacle = root.path().join("t-0/holes");
-    std::fs::write(&obstacle, "unreadable").unwrap();
+    let obstacle = obstruct(root.path());
     let logs = start_manager(root.path(), &LogConfig::default());
     use_small_files(&logs);
     assert_eq!(logs.offline_partitions().len(), 1);
@@ -412,7 +454,7 @@ fn a_log_that_cannot_be_opened_keeps_its_tails_and_holds_up_no_other() {
     assert_eq!(write(&other, 2..4), 0, "the third file takes only cuts");
     other.truncate_to(2).unwrap();
     drop((logs.close(1), logs, other));
-    std::fs::remove_file(obstacle).unwrap();
+    std::fs::remove_dir(obstacle).unwrap();
     keep_batches(root.path(), 1);
     let (logs, log) = start(root.path());
     assert_eq!(values(&log), [0, 1, 2, 3, 4]);

@@ -212,6 +212,11 @@ impl Oracle {
         let Some(batches) = read.records.filter(|it| !it.records.is_empty()) else {
             let (committed, stable) = (read.high_watermark, read.last_stable_offset);
             let text = format!("nothing, with {committed} committed and {stable} stable");
+            // Damage has to be an error, or a consumer would wait there without a word.
+            let is_silent = fetch_offset < stable && self.may_withhold.contains(&fetch_offset);
+            if is_silent && !self.unjudged.contains(&fetch_offset) {
+                return Err(Failure(Violation::SkippedRecord, text));
+            }
             return Ok(Some(text));
         };
         let aborted = read.aborted_transactions.map(|all| {

@@ -270,26 +270,34 @@ impl Run<'_> {
 
     async fn judge(&mut self) -> Result<(), Failure> {
         self.glance().await?;
-        for reading in 1.. {
-            self.settle().await?;
-            match self.examine().await? {
-                None => break,
-                Some(text) if reading == READINGS => {
-                    return Err(Failure(Violation::Withheld, text));
-                }
-                Some(_) => self.cluster.sweep(self.damaged),
-            }
-        }
+        self.read_all().await?;
         if self.case.event == Event::Compaction && !self.is_alone() {
             let (logs, replica) = (self.cluster.logs(self.damaged), self.replica(self.damaged)?);
             let compacted = logs.compact_now(replica.log(), now_ms());
             compacted.map_err(|error| Failure(Violation::CompactionFailed, error))?;
         }
         self.write_next().await?;
-        if self.is_alone() {
-            return Ok(());
+        if !self.is_alone() {
+            return self.judge_files();
         }
-        self.judge_files()
+        // The damage is still there, and has to do no more harm at the next start.
+        self.cluster.sweep(self.damaged);
+        self.stop_and_start().await?;
+        self.read_all().await
+    }
+
+    /// Reads the damaged replica until it refuses nothing but what it may.
+    async fn read_all(&self) -> Result<(), Failure> {
+        let mut refusal = String::new();
+        for _ in 0..READINGS {
+            self.settle().await?;
+            match self.examine().await? {
+                Some(text) => refusal = text,
+                None => return Ok(()),
+            }
+            self.cluster.sweep(self.damaged);
+        }
+        Err(Failure(Violation::Withheld, refusal))
     }
 
     /// Writes one more record, which has to get the next offset and be readable there.

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use crate::case::{Case, Event, Place};
-use crate::damage::Damage;
+use crate::damage::{BlockFault, Damage};
 use crate::files::is_segment;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,7 +56,12 @@ impl Excuse {
                 (is_alone && !is_active && matches!(case.damage, Damage::Cut(..))).then_some(around)
             }
             Self::TornEnd => {
-                let is_torn = touched.end == log.batches.len();
+                let is_last = touched.end == log.batches.len();
+                let has_zeros = matches!(
+                    case.damage,
+                    Damage::Block(_, _, BlockFault::Zeroed | BlockFault::Stale)
+                );
+                let is_torn = is_last || (has_zeros && around.start >= log.recovery_point);
                 (is_alone && case.event == Event::PowerCut && is_segment(&file) && is_torn)
                     .then_some(around.start..i64::MAX)
             }

@@ -90,6 +90,8 @@ pub(crate) struct PreparedLog {
     /// An offset in the middle of a closed segment, and one in the middle of the active segment.
     pub(crate) middle_offset: i64,
     pub(crate) late_offset: i64,
+    /// The checkpointed recovery point after a crash.
+    pub(crate) recovery_point: i64,
     /// Later than any in the files.
     pub(crate) next_leader_epoch: i32,
 }
@@ -161,6 +163,7 @@ impl Writer {
             sound,
             middle_offset: offsets[if kind.has_gaps() { 4 } else { 9 }],
             late_offset: offsets[LATE_TURN],
+            recovery_point: offsets[6],
             next_leader_epoch: leader_epoch.0 + 1,
         }
     }

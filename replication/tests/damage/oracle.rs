@@ -127,11 +127,15 @@ impl Oracle {
         }
     }
 
+    /// The first marker of the same producer behind `record`.
+    fn next_marker(&self, record: &Acknowledged) -> Option<&Acknowledged> {
+        let mut later = self.records[record.record.offset as usize + 1..].iter();
+        later.find(|it| it.producer_id == record.producer_id && it.begun_at.is_some())
+    }
+
     /// Whether the marker that decides on `record` is left out.
     fn is_outcome_unjudged(&self, record: &Acknowledged) -> bool {
-        let mut later = self.records[record.record.offset as usize..].iter();
-        let marker = later.find(|it| it.producer_id == record.producer_id && it.begun_at.is_some());
-        marker.is_some_and(|it| self.unjudged.contains(&it.record.offset))
+        (self.next_marker(record)).is_some_and(|it| self.unjudged.contains(&it.record.offset))
     }
 
     /// Forgets the records from `offset` on, which a truncation was meant to remove.
@@ -176,11 +180,13 @@ impl Oracle {
     fn may_refuse(&self, offset: i64, isolation: ReadIsolation) -> bool {
         let is_excepted = |at: &i64| self.may_withhold.contains(at) || self.unjudged.contains(at);
         let hides_outcome = |it: &Acknowledged| {
-            it.begun_at.is_some_and(|first| first <= offset) && is_excepted(&it.record.offset)
+            it.begun_at.is_some_and(|first| first <= offset)
+                && is_excepted(&it.record.offset)
+                // Until its producer's next marker, the transaction holds the last stable offset back.
+                && (offset <= it.record.offset || self.next_marker(it).is_none())
         };
         is_excepted(&offset)
-            || (isolation == ReadIsolation::LastStable
-                && self.records[offset as usize..].iter().any(hides_outcome))
+            || (isolation == ReadIsolation::LastStable && self.records.iter().any(hides_outcome))
     }
 
     pub(crate) fn judge_read(

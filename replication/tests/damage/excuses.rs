@@ -17,14 +17,17 @@ pub(crate) enum Excuse {
     LostJournal,
     /// A closed segment of the only replica is cut short, and consumers skip the hole.
     Hole,
+    /// The active segment of the only replica is cut short, and new records get the lost offsets.
+    LostEnd,
 }
 
 impl Excuse {
-    pub(crate) const ALL: [Self; 4] = [
+    const ALL: [Self; 5] = [
         Self::MovedWithinGap,
-        Self::Hole,
         Self::TornEnd,
         Self::LostJournal,
+        Self::Hole,
+        Self::LostEnd,
     ];
 
     /// The excuse that applies to `case`, with the offsets that it leaves unjudged.
@@ -32,13 +35,13 @@ impl Excuse {
         (Self::ALL.into_iter()).find_map(|it| Some((it, it.covers(case)?)))
     }
 
-    /// How its row begins in the manual's table of damage that a broker cannot notice. A broker does notice a hole.
+    /// How its row begins in the manual's table of damage that a broker cannot notice. A broker does notice a file that is cut short.
     fn row(self) -> Option<&'static str> {
         match self {
             Self::MovedWithinGap => Some("an offset that moves within a gap"),
             Self::TornEnd => Some("the last batch of a log after a crash"),
             Self::LostJournal => Some("the journal's last round"),
-            Self::Hole => None,
+            Self::Hole | Self::LostEnd => None,
         }
     }
 
@@ -46,14 +49,12 @@ impl Excuse {
         let (log, touched) = (case.log, case.touched());
         let (around, file) = (case.offsets_around(&touched), case.damage.file(log));
         let is_alone = case.place == Place::Alone;
+        let is_cut = matches!(case.damage, Damage::Cut(..));
         let is_active = log.batches.last().is_some_and(|it| it.file == file);
         match self {
             Self::MovedWithinGap => {
                 let moved = case.damage.moved_offsets(log)?;
                 (around.start <= moved.start && moved.end <= around.end).then_some(around)
-            }
-            Self::Hole => {
-                (is_alone && !is_active && matches!(case.damage, Damage::Cut(..))).then_some(around)
             }
             Self::TornEnd => {
                 let is_last = touched.end == log.batches.len();
@@ -61,10 +62,14 @@ impl Excuse {
                     case.damage,
                     Damage::Block(_, _, BlockFault::Zeroed | BlockFault::Stale)
                 );
-                let is_torn = is_last || (has_zeros && around.start >= log.recovery_point);
+                let is_torn =
+                    is_last || ((has_zeros || is_cut) && around.start >= log.recovery_point);
                 (is_alone && case.event == Event::PowerCut && is_segment(&file) && is_torn)
                     .then_some(around.start..i64::MAX)
             }
+            Self::Hole => (is_alone && is_cut && !is_active).then_some(around),
+            Self::LostEnd => (is_alone && is_cut && touched.end == log.batches.len())
+                .then_some(around.start..i64::MAX),
             Self::LostJournal => {
                 let is_journal = file.to_string_lossy().starts_with("journal-");
                 let first = log
@@ -117,7 +122,8 @@ fn the_excuses_are_those_of_the_manual() {
         known.len(),
         "a row is neither an excuse nor out of reach"
     );
-    assert!(section("docs/recovery.md", "Holes in a log").contains("consumers skip them"));
+    let holes = section("docs/recovery.md", "Holes in a log");
+    assert!(holes.contains("consumers skip them") && holes.contains("get those offsets"));
     let listed = section("server/simulation/README.md", "Excuses for damage");
     for excuse in Excuse::ALL {
         assert!(

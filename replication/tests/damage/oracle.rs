@@ -138,12 +138,6 @@ impl Oracle {
         (self.next_marker(record)).is_some_and(|it| self.unjudged.contains(&it.record.offset))
     }
 
-    /// Forgets the records from `offset` on, which a truncation was meant to remove.
-    pub(crate) fn truncate(&mut self, offset: i64) {
-        self.records.truncate(offset as usize);
-        self.right_batches.retain(|(base, _), _| *base < offset);
-    }
-
     /// Checks a whole `log` without damage, and remembers its batches.
     pub(crate) fn learn_batches(&mut self, log: &Bytes) {
         self.judge_log(log).expect("a sound log");

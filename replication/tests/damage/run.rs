@@ -186,7 +186,7 @@ impl Run<'_> {
         // It may also remove damaged batches right before that offset, since it would fetch them again.
         let (left, withheld) = (replica.log().log_end_offset(), &self.oracle.may_withhold);
         if withheld.end >= end && withheld.contains(&left) {
-            self.oracle.truncate(left);
+            self.oracle.unjudged = left..i64::MAX;
         }
         self.stop_and_start().await
     }

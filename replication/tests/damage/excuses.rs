@@ -68,7 +68,7 @@ impl Excuse {
                     .then_some(around.start..i64::MAX)
             }
             Self::Hole => (is_alone && is_cut && !is_active).then_some(around),
-            Self::LostEnd => (is_alone && is_cut && touched.end == log.batches.len())
+            Self::LostEnd => (is_alone && is_cut && is_active && !touched.is_empty())
                 .then_some(around.start..i64::MAX),
             Self::LostJournal => {
                 let is_journal = file.to_string_lossy().starts_with("journal-");

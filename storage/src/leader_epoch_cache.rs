@@ -59,6 +59,9 @@ pub(crate) struct LeaderEpochCache {
     pub(crate) was_sealed: bool,
     /// The latest epoch, if the start has learnt it from the last batch alone.
     pub(crate) unconfirmed: Option<EpochEntry>,
+    /// The entries ascend, so they cannot have the epochs of the batches before one whose epoch is lower, as in a log
+    /// that has come from another cluster. This is the last such offset that is known.
+    pub(crate) unchecked_below: i64,
 }
 
 impl LeaderEpochCache {
@@ -75,6 +78,7 @@ impl LeaderEpochCache {
             has_starts_in_gaps: false,
             was_sealed: false,
             unconfirmed: None,
+            unchecked_below: 0,
         };
         match read_leader_epochs(partition_dir) {
             Ok(LeaderEpochs { entries, is_sealed }) => {
@@ -157,6 +161,11 @@ impl LeaderEpochCache {
     /// Notes that the log continues in `epoch` at `start_offset`. An epoch that began earlier keeps its start.
     pub(crate) fn assign(&mut self, epoch: LeaderEpoch, start_offset: i64) {
         if epoch.0 >= 0 && self.would_change(epoch, start_offset) {
+            let mut earlier = self.entries.iter().rev();
+            let last_with_records = earlier.find(|it| it.start_offset < start_offset);
+            if last_with_records.is_some_and(|it| it.epoch > epoch.0) {
+                self.unchecked_below = start_offset;
+            }
             let known = self
                 .entries
                 .binary_search_by_key(&epoch.0, |entry| entry.epoch);
@@ -171,6 +180,7 @@ impl LeaderEpochCache {
 
     /// Drops the epochs that begin at `end_offset` or later.
     pub(crate) fn truncate_from_end(&mut self, end_offset: i64) {
+        self.unchecked_below = self.unchecked_below.min(end_offset);
         let keep = self
             .entries
             .partition_point(|entry| entry.start_offset < end_offset);
@@ -219,6 +229,7 @@ impl LeaderEpochCache {
     pub(crate) fn clear(&mut self) {
         self.file_is_stale |= self.last_deleted.take().is_some() || !self.entries.is_empty();
         self.entries.clear();
+        self.unchecked_below = 0;
     }
 
     /// Drops the epochs outside a log that spans `start_offset` to `end_offset`. The file may keep them until the next
@@ -316,6 +327,12 @@ impl LeaderEpochCache {
             None => (epoch, end_offset),
             Some(earlier) => (LeaderEpoch(self.entries[earlier].epoch), end_offset),
         })
+    }
+
+    /// The epoch that the batch at `offset` must have, if that is known.
+    pub(crate) fn epoch_to_check(&self, offset: i64) -> Option<i32> {
+        let epoch = self.epoch_for_offset(offset)?;
+        (offset >= self.unchecked_below).then_some(epoch.0)
     }
 
     /// The epoch that `offset` lies in.

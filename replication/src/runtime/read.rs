@@ -191,7 +191,9 @@ impl Partition {
         let upper_bound = match request.isolation {
             ReadIsolation::LogEnd => log.log_end_offset(),
             ReadIsolation::HighWatermark => result.high_watermark,
-            ReadIsolation::LastStable => result.last_stable_offset,
+            ReadIsolation::LastStable => {
+                (result.last_stable_offset).min(log.decided_until(request.fetch_offset)?)
+            }
         };
         let wants_any = request.max_bytes > 0 || request.at_least_one_batch;
         if request.fetch_offset < upper_bound && wants_any {
@@ -303,8 +305,9 @@ impl Partition {
     ) -> Result<Option<TimestampedOffset>, PartitionError> {
         let view = self.check_readable(current_leader_epoch, leader_only)?;
         let log = self.log();
+        // In this order, since the high watermark may rise in between.
+        let available = self.check_end_available(&view, isolation);
         let upper_bound = self.upper_bound(isolation);
-        let check_available = || self.check_end_available(&view, isolation);
         let failed = |error: ReadError| self.unless_repairable(error.into(), 0);
         let at = |offset, leader_epoch| TimestampedOffset {
             offset,
@@ -314,7 +317,7 @@ impl Partition {
         Ok(match query {
             OffsetQuery::Latest => {
                 self.check_confirmed(&view)?;
-                check_available()?;
+                available?;
                 Some(at(upper_bound, Some(view.leader_epoch)))
             }
             OffsetQuery::Earliest => {
@@ -323,13 +326,13 @@ impl Partition {
             }
             OffsetQuery::MaxTimestamp => {
                 let found = log.offset_of_max_timestamp(upper_bound).map_err(failed)?;
-                found.map_or_else(|| check_available().map(|()| None), |found| Ok(Some(found)))?
+                found.map_or_else(|| available.map(|()| None), |found| Ok(Some(found)))?
             }
             OffsetQuery::AtTimestamp(target_ms) => {
                 let found = log
                     .offset_for_timestamp(target_ms, upper_bound)
                     .map_err(failed)?;
-                found.map_or_else(|| check_available().map(|()| None), |found| Ok(Some(found)))?
+                found.map_or_else(|| available.map(|()| None), |found| Ok(Some(found)))?
             }
         })
     }

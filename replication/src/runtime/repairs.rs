@@ -34,7 +34,7 @@ const CORRUPT_MESSAGE: i16 = 2;
 const FETCH_BYTES: i32 = 1 << 20;
 /// A broker that hangs must not keep the others from being asked.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-/// Damage in a log that is not compacted is repaired in parts of about this size.
+/// Damage in a log that was never compacted is repaired in parts of about this size.
 const PART_BYTES: usize = 16 << 20;
 /// A replica that cannot read the first of some offsets either is asked for so many of the others.
 const PROBES: i64 = 16;
@@ -239,6 +239,12 @@ impl Repairer {
             }
             copies = copies.max(theirs);
         }
+        if copies == Copies::None {
+            let offsets = offsets.clone();
+            if on_disk(log, move |log| log.believe_batches(&offsets)).await? {
+                return Ok(true);
+            }
+        }
         // The controller may refuse the successor that was named, so all get their turn.
         let has_had_turn =
             |id: BrokerId| attempts.tries.are_enough() && Copies::WholeLog(id) <= damage.copies;
@@ -322,13 +328,15 @@ impl Repairer {
         offsets: &Range<i64>,
     ) -> Result<Answer, StorageError> {
         let removed_below = log.removals().below;
-        let own = (log.is_compacted() || removed_below > 0).then(|| Compacted {
+        let own = (log.was_compacted() || removed_below > 0).then(|| Compacted {
             clean_below: log.clean_below(),
             removed_below,
         });
         let (mut batches, mut alike, mut told) = (Vec::new(), None, None);
         let mut offset = offsets.start.max(log.log_start_offset());
-        while offset < offsets.end && (own.is_some() || batches.len() < PART_BYTES) {
+        while offset < offsets.end
+            && (own.is_some() || told.is_some() || batches.len() < PART_BYTES)
+        {
             let fetched = match self.fetch(broker, topic_id, log, offset).await {
                 Some(Ok(fetched)) => fetched,
                 Some(Err(LeaderError::Other(CORRUPT_MESSAGE) | LeaderError::OffsetOutOfRange)) => {

@@ -12,7 +12,7 @@ const LONGEST_PAUSE_MS: u64 = 10_000;
 const TRIES_BEFORE_NO_COPY: u32 = 5;
 
 /// How far a log is compacted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Compacted {
     /// The records below have displaced all earlier ones of their keys.
     pub(crate) clean_below: i64,
@@ -21,7 +21,7 @@ pub(crate) struct Compacted {
 }
 
 /// How the log of a replica that tells `other` of its removals relates to this one, up to `end_offset`. `None` stands
-/// for a log that is not compacted, and also for any log of Apache Kafka.
+/// for a log that was never compacted, and also for any log of Apache Kafka.
 pub(crate) fn likeness(
     own: Option<Compacted>,
     other: Option<LeaderRemovals>,
@@ -29,8 +29,8 @@ pub(crate) fn likeness(
 ) -> Likeness {
     let (own, other) = match (own, other) {
         (None, None) => return Likeness::Uncompacted,
-        (Some(own), Some(other)) => (own, other),
-        _ => return Likeness::Unknown,
+        (own, Some(other)) => (own.unwrap_or_default(), other),
+        (Some(_), None) => return Likeness::Unknown,
     };
     // Otherwise the copy could bring back an aborted record, or one whose tombstone this log has removed.
     let has_nothing_more =
@@ -93,6 +93,9 @@ mod tests {
                 "{own:?} {other:?}"
             );
             assert_eq!(likeness(compacted, None, 100), Likeness::Unknown);
+            if own == (0, 0) {
+                assert_eq!(likeness(None, Some(told), 100), expected);
+            }
         }
     }
 }

@@ -153,7 +153,7 @@ impl Log {
         let expected = Expected {
             end_offset: segments.end_offset_of(index, self.log_end_offset()),
             skim_below: offset,
-            epoch_at: &|offset| self.epoch_for_offset(offset).map(|epoch| epoch.0),
+            epoch_at: &|offset| self.epoch_to_check(offset),
         };
         let map = segment.map(size)?;
         let result = walk(&mut segment.checked_from(&map, size, offset, expected));
@@ -182,6 +182,7 @@ impl Log {
         if segment.is_retired() {
             return;
         }
+        segment.set_has_damage(true);
         let mut damage = DamagedBatches::of(segment, flaw);
         let is_new = self.damage.change(|all| {
             let known = all.get(&flaw.offsets.start);
@@ -225,10 +226,22 @@ impl Log {
         self.look_for_damage(Segment::has_damage)
     }
 
+    /// Whether `segment` has damage, which is listed then. Unless some is listed already, checks every batch.
+    pub(super) fn has_damaged_batches(&self, segment: &Segment) -> Result<bool, StorageError> {
+        let is_listed = || self.damage().iter().any(|it| it.file == segment.path());
+        if !is_listed() {
+            match self.look_for_damage(|it| std::ptr::eq(it, segment)) {
+                Err(error) if error.is_retired() => {}
+                looked => looked?,
+            }
+        }
+        Ok(is_listed())
+    }
+
     /// Checks every batch of the segments that are `suspect`, and lists the damage.
     pub(super) fn look_for_damage(
         &self,
-        suspect: fn(&Segment) -> bool,
+        suspect: impl Fn(&Segment) -> bool,
     ) -> Result<(), StorageError> {
         let segments = self.segments.load_full();
         for (index, segment) in segments.as_slice().iter().enumerate() {
@@ -250,7 +263,7 @@ impl Log {
         Ok(())
     }
 
-    fn storage_error(&self, error: ReadError) -> StorageError {
+    pub(super) fn storage_error(&self, error: ReadError) -> StorageError {
         match error {
             ReadError::Storage(error) => error,
             error => StorageError::corrupt(self.dir(), error.to_string()),

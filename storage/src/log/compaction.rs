@@ -35,7 +35,7 @@ mod walk;
 use std::sync::Arc;
 
 use self::output::Output;
-use self::walk::{Stop, walk};
+use self::walk::Stop;
 use super::Log;
 use super::aborts::AbortWindow;
 use super::compaction_check::CompactionCheck;
@@ -102,7 +102,10 @@ impl Log {
         let segments = self.segments.load_full();
         let mut map = OffsetMap::new(map_bytes);
         let removal_limit = self.removal_limit();
+        let decided = self.check_decided(self.log_start_offset()..dirty.first_uncleanable_offset);
+        decided.map_err(|error| CompactionError::Damaged(error.to_string()))?;
         let builder = OffsetMapBuilder {
+            log: self,
             dirty,
             removal_limit,
             log_start_offset: self.log_start_offset(),
@@ -142,6 +145,7 @@ impl Log {
         let holes = restorable_holes(&self.location().dir, segments.as_slice())?;
         let mut pass = Pass {
             log: self,
+            segments: &segments,
             truncations: dirty.truncations,
             first_uncleanable_offset: dirty.first_uncleanable_offset,
             removal_limit,
@@ -163,8 +167,12 @@ impl Log {
         };
         let groups = groups(&segments, end_offset, &config).into_iter();
         for group in groups.flat_map(|it| it.chunk_by(|a, b| !is_stand_in(a) && !is_stand_in(b))) {
-            pass.rewrite(group)
-                .inspect_err(|_| self.fail_if_unreadable())?;
+            let rewritten = pass.rewrite(group);
+            // A truncation changes the epochs that the batches are checked against.
+            if matches!(rewritten, Err(CompactionError::Damaged(_))) {
+                drop(self.lock_unless_truncated(dirty.truncations)?);
+            }
+            rewritten.inspect_err(|_| self.fail_if_unreadable())?;
         }
         // Tombstones may have filled the map before the dirty part; they are gone now.
         let end_offset = end_offset.max(dirty.first_dirty_offset);
@@ -188,6 +196,7 @@ impl Log {
 /// go with them, even if the cleaner checkpoint is wrong about what was compacted. Such an error cannot be detected
 /// once a truncated log has grown past the checkpoint.
 struct OffsetMapBuilder<'a> {
+    log: &'a Log,
     dirty: &'a DirtyRange,
     removal_limit: i64,
     log_start_offset: i64,
@@ -224,46 +233,49 @@ impl OffsetMapBuilder<'_> {
             if !is_rewritten && !check.awaits_marker() {
                 break;
             }
-            let is_whole = walk(segment, |header, bytes| {
-                let is_compacted = is_rewritten && header.base_offset < first_uncleanable_offset;
-                if !is_compacted && !check.awaits_marker() {
-                    return Err(Stop::Done);
-                }
-                let is_mapped = is_compacted && has_room;
-                self.throttle.pay(if is_mapped {
-                    bytes.len()
-                } else {
-                    BATCH_HEADER_BYTES
+            let is_whole = self
+                .log
+                .walk_to_compact(segments, segment, |header, bytes| {
+                    let is_compacted =
+                        is_rewritten && header.base_offset < first_uncleanable_offset;
+                    if !is_compacted && !check.awaits_marker() {
+                        return Err(Stop::Done);
+                    }
+                    let is_mapped = is_compacted && has_room;
+                    self.throttle.pay(if is_mapped {
+                        bytes.len()
+                    } else {
+                        BATCH_HEADER_BYTES
+                    })?;
+                    if header.is_control() && check.awaits_marker() {
+                        markers_end_offset = header.next_offset();
+                    }
+                    let aborted = aborts.advance_to(header.base_offset)?;
+                    check
+                        .on_batch(header, bytes, is_compacted, &aborts)
+                        .map_err(Stop::Damage)?;
+                    if !is_mapped {
+                        return Ok(());
+                    }
+                    transactions.add_aborted(aborted);
+                    // Only the second half needs them.
+                    transactions.take_retained();
+                    let is_expired = has_expired(header, self.now_ms, self.removal_limit);
+                    if is_expired || header.last_offset() >= start {
+                        verify_crc(bytes).map_err(Stop::damage)?;
+                    }
+                    has_room = index_batch(
+                        header,
+                        bytes,
+                        start,
+                        is_expired,
+                        self.limits,
+                        &mut transactions,
+                        map,
+                    )
+                    .map_err(Stop::damage)?;
+                    Ok(())
                 })?;
-                if header.is_control() && check.awaits_marker() {
-                    markers_end_offset = header.next_offset();
-                }
-                let aborted = aborts.advance_to(header.base_offset)?;
-                check
-                    .on_batch(header, bytes, is_compacted, &aborts)
-                    .map_err(Stop::Damage)?;
-                if !is_mapped {
-                    return Ok(());
-                }
-                transactions.add_aborted(aborted);
-                // Only the second half needs them.
-                transactions.take_retained();
-                let is_expired = has_expired(header, self.now_ms, self.removal_limit);
-                if is_expired || header.last_offset() >= start {
-                    verify_crc(bytes).map_err(Stop::damage)?;
-                }
-                has_room = index_batch(
-                    header,
-                    bytes,
-                    start,
-                    is_expired,
-                    self.limits,
-                    &mut transactions,
-                    map,
-                )
-                .map_err(Stop::damage)?;
-                Ok(())
-            })?;
             if !is_whole {
                 break;
             }
@@ -278,6 +290,7 @@ impl OffsetMapBuilder<'_> {
 /// The second half of a pass: the state that the rewrites of all groups of segments share.
 struct Pass<'a> {
     log: &'a Log,
+    segments: &'a SegmentList,
     truncations: u64,
     /// Lies within a segment when a transaction is open there.
     first_uncleanable_offset: i64,
@@ -316,7 +329,7 @@ impl Pass<'_> {
 
     /// Writes what compaction keeps of the segments of `group` into `new`, with its indexes, and forces it to disk.
     fn fill(&mut self, new: &Segment, group: &[Arc<Segment>]) -> Result<(), CompactionError> {
-        let location = self.log.location();
+        let (log, segments, location) = (self.log, self.segments, self.log.location());
         let mut output = Output::new(
             new,
             self.config.index_interval_bytes,
@@ -324,7 +337,7 @@ impl Pass<'_> {
             self.throttle,
         );
         for segment in group {
-            walk(segment, |header, bytes| {
+            log.walk_to_compact(segments, segment, |header, bytes| {
                 self.look_up_aborts(header.base_offset, new)?;
                 let (rules, map) = (&self.rules, &self.map);
                 self.throttle.pay(bytes.len())?;

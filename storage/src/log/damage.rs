@@ -14,6 +14,7 @@ use super::old_format::refuse_old_format;
 use crate::errors::StorageError;
 use crate::file_mode::options_in;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, verify_crc};
+use crate::segment::check::{SECTOR_BYTES, sizes_one_bit_away};
 use crate::segment::{LOG_LAST, Segment, file_name};
 
 /// Where the valid batches of a segment end, before its file does.
@@ -70,13 +71,7 @@ impl Remainder {
 /// Whether the checksum of the batch that `bytes` begin with fits another length than that in its `header`: all of
 /// `bytes`, or, since zeros or a torn write may follow, a length that differs in one bit.
 fn has_wrong_length(header: &BatchHeader, bytes: &[u8]) -> bool {
-    let lengths = (0..i32::BITS).map(|bit| header.batch_length ^ (1 << bit));
-    let headers = lengths.map(|batch_length| BatchHeader {
-        batch_length,
-        ..*header
-    });
-    let sizes = headers.map(|it| it.size_in_bytes());
-    (sizes.chain([bytes.len()]))
+    (sizes_one_bit_away(header).chain([bytes.len()]))
         .filter(|size| *size != header.size_in_bytes())
         .filter_map(|size| bytes.get(..size))
         .any(|batch| verify_crc(batch).is_ok())
@@ -97,7 +92,6 @@ impl Damage {
     /// Whether a sector of the first invalid batch has only zeros, as when a power cut has taken a write and left a
     /// later one.
     pub(super) fn has_unwritten_sector(&self, segment: &Segment) -> Result<bool, StorageError> {
-        const SECTOR_BYTES: usize = 512;
         let bytes = segment.slice(self.position, segment.size())?;
         let size = BatchHeader::parse(&bytes).map_or(BATCH_HEADER_BYTES, |it| it.size_in_bytes());
         let in_first = SECTOR_BYTES - self.position as usize % SECTOR_BYTES;

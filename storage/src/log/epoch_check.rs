@@ -3,9 +3,15 @@
 //! Epochs never decrease along a log. So the checkpoint is right if it is right for the first and the last batch of
 //! each entry, and the start of an epoch can be found by bisection. Neither reads a whole segment.
 //!
-//! No checksum covers the epoch of a batch. So a checkpoint that has its own is believed against a single batch, which
-//! then counts as damaged. The exception is the log's last batch, if a power cut may have taken its entry.
+//! No checksum covers the epoch of a batch, and a lost write brings back batches of another epoch. So a checkpoint that
+//! has its own checksum is believed, and the batches that contradict it count as damaged until
+//! [the other replicas have been asked](Log::believe_batches). It is rebuilt at once only in these cases:
+//!
+//! - It is wrong for both the first and the last batch, so it belongs to another log.
+//! - Several batches end an entry with a later epoch than it has, so it is older than the log.
+//! - It is wrong for the end of the log, and a power cut may have taken its last version.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::Log;
@@ -13,7 +19,7 @@ use crate::errors::{ReadError, StorageError};
 use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache};
 use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
-use crate::segment::check::{Expected, Fault};
+use crate::segment::check::{Expected, Fault, Shape};
 use crate::segment::list::SegmentList;
 use crate::types::{LeaderEpoch, TopicPartition};
 
@@ -35,21 +41,8 @@ impl EpochCheck<'_> {
         if self.agrees(epochs)? {
             return Ok(());
         }
-        // `agrees` returned at the first mismatch, so it may have missed an epoch that begins in a gap.
-        epochs.has_starts_in_gaps = true;
         let found = epochs.entries().to_vec();
-        let mut entries = self.epochs_of_batches()?;
-        // Only the checkpoint knows where an epoch began whose first batches were compacted away.
-        for entry in &found {
-            if self.is_possible(entry)? {
-                entries.push(*entry);
-            }
-        }
-        entries.sort_by_key(|entry| entry.start_offset);
-        epochs.clear();
-        for entry in entries {
-            epochs.assign(LeaderEpoch(entry.epoch), entry.start_offset);
-        }
+        replace_entries(epochs, self.rebuild(&found)?);
         epochs.trim(self.start_offset, self.end_offset);
         if epochs.entries() == found {
             return Ok(());
@@ -79,27 +72,32 @@ impl EpochCheck<'_> {
         }
     }
 
+    /// The epochs that the batches have, with those of the entries `found` that the batches allow.
+    fn rebuild(&self, found: &[EpochEntry]) -> Result<Vec<EpochEntry>, StorageError> {
+        let mut entries = self.epochs_of_batches()?;
+        // Only the checkpoint knows where an epoch began whose first batches were compacted away.
+        for entry in found {
+            if self.is_possible(entry)? {
+                entries.push(*entry);
+            }
+        }
+        entries.sort_by_key(|entry| entry.start_offset);
+        Ok(entries)
+    }
+
     /// Whether `epochs` is right for the batches on both sides of each epoch's start, and for the log's first and last
     /// batch. If so, also sets `epochs.has_starts_in_gaps`.
     fn agrees(&self, epochs: &mut LeaderEpochCache) -> Result<bool, StorageError> {
-        let is_right = |batch: BatchHeader| {
-            let epoch = Some(LeaderEpoch(batch.partition_leader_epoch));
-            let ends = [
-                batch.base_offset.max(self.start_offset),
-                batch.last_offset(),
-            ];
-            batch.partition_leader_epoch < 0
-                || ends
-                    .iter()
-                    .all(|end| epochs.epoch_for_offset(*end) == epoch)
-        };
+        let is_right = |batch: BatchHeader| self.is_right(&batch, epochs);
         let starts = epochs.entries().iter().map(|entry| entry.start_offset);
         let inner = starts.filter(|start| *start > self.start_offset);
         let mut has_starts_in_gaps = false;
         for offset in inner.chain([self.start_offset, self.end_offset]) {
             let (before, from) = (self.batch_before(offset)?, self.batch_from(offset)?);
             let fits = before.into_iter().chain(from).all(is_right)
-                || (epochs.was_sealed && self.has_damage_beside(offset, epochs)?);
+                || (epochs.was_sealed
+                    && !self.is_refuted_before(offset, epochs)?
+                    && self.has_damage_beside(offset, epochs)?);
             if !fits {
                 return Ok(false);
             }
@@ -109,13 +107,50 @@ impl EpochCheck<'_> {
         Ok(true)
     }
 
+    fn is_right(&self, batch: &BatchHeader, epochs: &LeaderEpochCache) -> bool {
+        let epoch = Some(LeaderEpoch(batch.partition_leader_epoch));
+        let ends = [
+            batch.base_offset.max(self.start_offset),
+            batch.last_offset(),
+        ];
+        batch.partition_leader_epoch < 0
+            || (ends.iter()).all(|end| epochs.epoch_for_offset(*end) == epoch)
+    }
+
+    /// Whether the two batches before `offset` show that even a checkpoint with a checksum is wrong.
+    fn is_refuted_before(
+        &self,
+        offset: i64,
+        epochs: &LeaderEpochCache,
+    ) -> Result<bool, StorageError> {
+        let is_wrong = |batch: &BatchHeader| !self.is_right(batch, epochs);
+        let Some(last) = self.batch_before(offset)?.filter(is_wrong) else {
+            return Ok(false);
+        };
+        if self
+            .batch_before(last.base_offset)?
+            .filter(is_wrong)
+            .is_none()
+        {
+            return Ok(false);
+        }
+        let listed = epochs.epoch_for_offset(last.last_offset());
+        Ok(listed < Some(LeaderEpoch(last.partition_leader_epoch))
+            || (offset == self.end_offset
+                && (self.written_below < offset
+                    || self
+                        .batch_from(self.start_offset)?
+                        .as_ref()
+                        .is_some_and(is_wrong))))
+    }
+
     /// Whether the batch before `offset` or the one from there on is damaged, if `epochs` are right.
     fn has_damage_beside(
         &self,
         offset: i64,
         epochs: &LeaderEpochCache,
     ) -> Result<bool, StorageError> {
-        let epoch_at = |offset| epochs.epoch_for_offset(offset).map(|epoch| epoch.0);
+        let epoch_at = |offset| epochs.epoch_to_check(offset);
         for index in self.segments.index_for(offset - 1)..=self.segments.index_for(offset) {
             let segment = &self.segments.as_slice()[index];
             let expected = Expected {
@@ -204,13 +239,18 @@ impl EpochCheck<'_> {
     /// The leader epochs according to the batches alone, each with the base offset of its first batch.
     fn epochs_of_batches(&self) -> Result<Vec<EpochEntry>, StorageError> {
         let mut entries: Vec<EpochEntry> = Vec::new();
+        // Where the first batch of the last entry ends.
+        let mut first_end = None;
         let mut add = |batch: &BatchHeader| {
             let (epoch, start_offset) = (batch.partition_leader_epoch, batch.base_offset);
+            // A single batch with a higher epoch than the next is damaged.
+            entries.pop_if(|last| last.epoch > epoch && first_end == Some(start_offset));
             if entries.last().is_none_or(|last| last.epoch != epoch) {
                 entries.push(EpochEntry {
                     epoch,
                     start_offset,
                 });
+                first_end = Some(batch.next_offset());
             }
         };
         for segment in &self.segments.as_slice()[self.segments.index_for(self.start_offset)..] {
@@ -224,6 +264,15 @@ impl EpochCheck<'_> {
             segment.close();
         }
         Ok(entries)
+    }
+}
+
+/// Makes `entries`, which are in the order of their offsets, all that `epochs` has.
+fn replace_entries(epochs: &mut LeaderEpochCache, entries: Vec<EpochEntry>) {
+    epochs.has_starts_in_gaps = true;
+    epochs.clear();
+    for entry in entries {
+        epochs.assign(LeaderEpoch(entry.epoch), entry.start_offset);
     }
 }
 
@@ -263,6 +312,63 @@ fn first_batches_of_epochs(segment: &Segment) -> Result<Vec<BatchHeader>, ReadEr
 }
 
 impl Log {
+    /// The leader epoch that the batch at `offset` must have, if that is known.
+    pub(super) fn epoch_to_check(&self, offset: i64) -> Option<i32> {
+        self.epochs.read().epoch_to_check(offset)
+    }
+
+    /// For damaged `offsets` of which no replica has a copy: takes their batches for sound if they are several that
+    /// contradict only the checkpoint, and rebuilds that. Returns whether it has. Waits for the disk.
+    ///
+    /// # Errors
+    /// When the log is closed, or cannot be read or written.
+    pub fn believe_batches(&self, offsets: &Range<i64>) -> Result<bool, StorageError> {
+        let rewriting = self.rewriting.lock();
+        let flaw = self.same_flaw(offsets)?;
+        if flaw.is_none_or(|(_, flaw)| flaw.shape != Shape::OtherEpochs) {
+            return Ok(false);
+        }
+        self.rebuild_epochs_for(offsets)?;
+        drop(rewriting);
+        self.replay_if_skipped(offsets)?;
+        Ok(true)
+    }
+
+    /// Rebuilds the checkpoint, so that it does not contradict the batches at `offsets`. The caller holds the rewriting
+    /// lock.
+    pub(super) fn rebuild_epochs_for(&self, offsets: &Range<i64>) -> Result<(), StorageError> {
+        let (segments, end_offset) = (self.segments.load_full(), self.log_end_offset());
+        let check = EpochCheck {
+            topic_partition: &self.topic_partition,
+            segments: &segments,
+            start_offset: self.log_start_offset(),
+            end_offset,
+            written_below: end_offset,
+        };
+        let found = self.epochs.read().entries().to_vec();
+        let mut entries = check.rebuild(&found)?;
+        {
+            let mut epochs = self.epochs.write();
+            // Appends have gone on meanwhile.
+            entries.retain(|it| it.start_offset < end_offset);
+            entries.extend(
+                epochs
+                    .entries()
+                    .iter()
+                    .filter(|it| it.start_offset >= end_offset),
+            );
+            let unchecked_below = epochs.unchecked_below.max(offsets.end);
+            replace_entries(&mut epochs, entries);
+            epochs.truncate_from_start(check.start_offset);
+            epochs.unchecked_below = epochs.unchecked_below.max(unchecked_below);
+        }
+        tracing::warn!(
+            topic_partition = %self.topic_partition, first_offset = offsets.start, next_offset = offsets.end,
+            "the leader epoch checkpoint did not match the batches and was repaired"
+        );
+        LeaderEpochCache::flush_shared(&self.epochs)
+    }
+
     /// Tells the log the partition's present `leader_epoch`. If the start has learnt a later one from the last batch
     /// alone, that batch counts as damaged, so that it cannot win an election. May wait for the disk then.
     ///

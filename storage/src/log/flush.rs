@@ -327,10 +327,14 @@ impl Log {
         result.and(repaired)
     }
 
-    /// Rebuilds the indexes of each segment in which a lookup has found one damaged.
+    /// Rebuilds the indexes of each segment in which a lookup has found one damaged. If the batches are damaged instead,
+    /// the sparse indexes have the only true timestamps, and stay until the repair.
     fn repair_indexes(&self, config: &LogConfig) -> Result<(), StorageError> {
         for segment in self.segments.load_full().as_slice() {
             if !segment.take_needs_repair() && !segment.txn_index.is_damaged() {
+                continue;
+            }
+            if self.has_damaged_batches(segment)? {
                 continue;
             }
             let _rewriting = self.rewriting.lock();
@@ -342,7 +346,7 @@ impl Log {
             let is_active = self.active_segment()?.base_offset() == segment.base_offset();
             let rebuild = || {
                 if segment.txn_index.is_damaged() {
-                    self.rebuild_txn_indexes(std::slice::from_ref(segment))?;
+                    self.rebuild_txn_index(segment)?;
                 }
                 segment.rebuild_indexes(config.index_interval_bytes, is_active)
             };

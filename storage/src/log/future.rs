@@ -16,7 +16,9 @@ use std::sync::{Arc, Weak};
 
 use highwater_host::fs;
 
-use super::listing::{GAPS, OUTDATED_LOG, REMOVALS, RESTORED, WHOLE_FROM, is_temporary, remove};
+use super::listing::{
+    GAPS, OUTDATED_LOG, REMOVALS, RESTORED, UNDECIDED, WHOLE_FROM, is_temporary, remove,
+};
 use super::recovery_mark::RECOVERY_MARK;
 use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
 use crate::errors::{StorageError, if_found};
@@ -235,8 +237,15 @@ impl FutureLog {
                 continue;
             }
             // These may change and keep their length.
-            let is_rewritten =
-                [GAPS, REMOVALS, RESTORED, WHOLE_FROM, OUTDATED_LOG].contains(&name.as_str());
+            let is_rewritten = [
+                GAPS,
+                REMOVALS,
+                RESTORED,
+                UNDECIDED,
+                WHOLE_FROM,
+                OUTDATED_LOG,
+            ]
+            .contains(&name.as_str());
             let known = self.other_files.get(&name).filter(|_| !is_rewritten);
             let known = known.copied().flatten();
             let (source, copy) = (from.join(&name), self.dir.join(&name));

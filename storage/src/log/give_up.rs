@@ -10,14 +10,12 @@ use super::Log;
 use super::aborts::find_aborted;
 use super::damage::keep_bytes;
 use super::producers::Replay;
+use super::undecided::{MARKER_BYTES, Skipped, TxnEnd};
 use crate::errors::StorageError;
 use crate::producer_state::{ProducerStateManager, read_marker};
 use crate::record_batch::{
     BatchHeader, EndTransactionMarker, NO_SEQUENCE, RecordBatchBuilder, verify_crc,
 };
-
-/// The size of a batch with a transaction marker.
-const MARKER_BYTES: usize = 78;
 
 /// The marker that damaged bytes seem to have been.
 #[derive(Clone, Copy)]
@@ -91,7 +89,8 @@ impl Log {
     /// as a marker.
     ///
     /// The transaction index has the aborts. Any other transaction that is open before the damage was committed there,
-    /// unless it goes on behind it. It needs no marker if its producer's next one is a commit too.
+    /// unless it goes on behind it. It needs no marker if its producer's next one is a commit too. If the index was lost,
+    /// only a marker that the checksum confirms counts as a commit, and all that may have ended there is aborted.
     fn lost_markers(
         &self,
         offsets: &Range<i64>,
@@ -99,7 +98,12 @@ impl Log {
     ) -> Result<BTreeMap<i64, RecordBatchBuilder>, StorageError> {
         // First, so that a transaction that ends meanwhile is known to go on.
         let live = self.writer.lock().producer_views();
-        let mut undecided = self.uncommitted_across(offsets.start)?;
+        let (mut undecided, skipped) = self.replay_across(offsets.start)?;
+        let knows_aborts = self.knows_aborts_in(offsets);
+        let first = first.map(|it| DamagedMarker {
+            is_commit: it.is_commit && (it.is_certain || knows_aborts),
+            ..it
+        });
         let marker = |producer_id, is_commit| {
             let producer = live.iter().find(|it| it.producer_id == producer_id);
             let marker = EndTransactionMarker {
@@ -127,6 +131,34 @@ impl Log {
             (markers.entry(offsets.start))
                 .or_insert_with(|| marker(first.producer_id, first.is_commit));
         }
+        if !knows_aborts {
+            let open = skipped
+                .iter()
+                .filter(|it| it.offsets.start == offsets.start);
+            let open = open.flat_map(|it| &it.open);
+            let is_aborted = |end| {
+                !matches!(
+                    end,
+                    TxnEnd::NotSeen
+                        | TxnEnd::NextMarker {
+                            is_aborted: false,
+                            ..
+                        }
+                )
+            };
+            let is_first = |id| first.is_some_and(|it| it.producer_id == id);
+            let doubtful = open.filter(|it| !is_aborted(it.end) && !is_first(it.producer_id));
+            let free = Vec::from_iter(
+                offsets
+                    .clone()
+                    .filter(|it| !markers.contains_key(it))
+                    .take(doubtful.clone().count()),
+            );
+            for (offset, txn) in free.into_iter().zip(doubtful) {
+                markers.insert(offset, marker(txn.producer_id, false));
+            }
+            return Ok(markers);
+        }
         for producer in &live {
             if producer
                 .current_txn_start_offset
@@ -146,11 +178,19 @@ impl Log {
 
     /// The producers whose transaction, by the readable batches, is open at `offset` and is not committed later.
     pub(super) fn uncommitted_across(&self, offset: i64) -> Result<BTreeSet<i64>, StorageError> {
+        Ok(self.replay_across(offset)?.0)
+    }
+
+    /// As [`Self::uncommitted_across`], with what the replay has skipped.
+    fn replay_across(&self, offset: i64) -> Result<(BTreeSet<i64>, Vec<Skipped>), StorageError> {
         let dir = self.dir();
-        let replay = Replay::to_the_end(&dir, offset);
+        let replay = Replay {
+            epoch_at: &|offset| self.epoch_to_check(offset),
+            ..Replay::to_the_end(&dir, offset)
+        };
         let mut producers = ProducerStateManager::new(self.topic_partition.clone());
         let mut found = BTreeSet::new();
-        Self::rebuild_producers(
+        let skipped = Self::rebuild_producers(
             &mut producers,
             &self.segments.load_full(),
             &replay,
@@ -164,6 +204,10 @@ impl Log {
             let first_offset = entry.current_txn_first_offset.filter(|it| *it < offset);
             found.extend(first_offset.map(|_| producer_id));
         }
-        Ok(found)
+        let aborted = (skipped.iter().filter(|it| it.offsets.end > offset))
+            .flat_map(|it| &it.open)
+            .filter(|it| it.end == TxnEnd::AbortedInside && it.first_offset < offset);
+        found.extend(aborted.map(|it| it.producer_id));
+        Ok((found, skipped))
     }
 }

@@ -1,7 +1,7 @@
 //! Putting the tails that the [journal](crate::journal) has back into the segments, before log recovery.
 //!
-//! A replay only fills in what a crash has taken. It writes a batch if the segment has the batch before it, and no other
-//! batch in its place or at its offsets. So it can be interrupted and repeated, and leaves alone what an operator, or a
+//! A replay only fills in what a crash has taken. It writes a batch if the segment has the batch before it, sound or
+//! damaged, and no other batch in its place or at its offsets. So it can be interrupted and repeated, and leaves alone what an operator, or a
 //! broker that knows no journal, has put there since. It runs on the same boot too: after a failed writeback, XFS even
 //! shortens the file.
 
@@ -78,19 +78,27 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail], limit: i64) -> io::Result<
         let start = u64::from(tail.place.position);
         let before = start.saturating_sub(tail.place.previous_size.into());
         let previous = header_at(&file, before)?.map(|it| BatchId::of(&it));
-        if tail.place != Place::FIRST && previous != Some(tail.place.previous) {
+        if tail.place != Place::FIRST
+            && previous != Some(tail.place.previous)
+            && !follows_damage(&file, tail)?
+        {
             continue;
         }
         let mut position = start;
         for batch in Batches::new(&tail.batches) {
             let (header, batch) = batch.map_err(io::Error::other)?;
             if read_at(&file, position, batch.len())?.as_deref() != Some(batch) {
-                if header.last_offset() >= limit || has_other_batch_at(&file, position, &header)? {
+                let found = intact_at(&file, position)?;
+                if header.last_offset() >= limit || found.is_some_and(|it| it.crc != header.crc) {
                     break;
                 }
-                verify_crc(batch).map_err(io::Error::other)?;
-                segment.write_at(position, &mut [IoSlice::new(batch)])?;
-                written += batch.len();
+                // The offset may be torn. Of two epochs, the log's checkpoint has to tell the right one.
+                let epoch = header.partition_leader_epoch;
+                if found.is_none_or(|it| it.partition_leader_epoch == epoch) {
+                    verify_crc(batch).map_err(io::Error::other)?;
+                    segment.write_at(position, &mut [IoSlice::new(batch)])?;
+                    written += batch.len();
+                }
             }
             position += batch.len() as u64;
         }
@@ -116,18 +124,27 @@ fn header_at(file: &File, position: u64) -> io::Result<Option<BatchHeader>> {
     Ok(bytes.and_then(|bytes| BatchHeader::parse(&bytes).ok()))
 }
 
-/// Whether the file has a valid batch at `position` that is not the `journaled` one. That one may pass for valid with a
-/// torn offset, which its checksum does not cover.
-fn has_other_batch_at(file: &File, position: u64, journaled: &BatchHeader) -> io::Result<bool> {
-    let Some(header) = header_at(file, position)? else {
+/// The header of the batch at `position`, if that has its checksum.
+fn intact_at(file: &File, position: u64) -> io::Result<Option<BatchHeader>> {
+    let len = file.metadata()?.len();
+    let is_inside = |it: &BatchHeader| position + it.size_in_bytes() as u64 <= len;
+    let Some(header) = header_at(file, position)?.filter(is_inside) else {
+        return Ok(None);
+    };
+    let batch = read_at(file, position, header.size_in_bytes())?;
+    Ok(batch.and_then(|batch| verify_crc(&batch).ok().map(|()| header)))
+}
+
+/// Whether the batch before `tail` is damaged rather than another one, and nothing else is in the place of the tail.
+fn follows_damage(file: &File, tail: &Tail) -> io::Result<bool> {
+    let (start, place) = (u64::from(tail.place.position), &tail.place);
+    let Some(behind) = file.metadata()?.len().checked_sub(start) else {
         return Ok(false);
     };
-    let identity = |it: &BatchHeader| (it.crc, it.partition_leader_epoch);
-    if identity(&header) == identity(journaled)
-        || position + header.size_in_bytes() as u64 > file.metadata()?.len()
-    {
-        return Ok(false);
-    }
-    let batch = read_at(file, position, header.size_in_bytes())?;
-    Ok(batch.is_some_and(|batch| verify_crc(&batch).is_ok()))
+    let previous = intact_at(file, start.saturating_sub(place.previous_size.into()))?;
+    let len = behind.min(tail.batches.len() as u64) as usize;
+    let found = read_at(file, start, len)?.unwrap_or_default();
+    let is_free = |(found, own): (&u8, &u8)| *found == 0 || found == own;
+    Ok(previous.is_none_or(|it| it.crc == place.previous.crc)
+        && found.iter().zip(&tail.batches).all(is_free))
 }

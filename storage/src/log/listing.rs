@@ -38,6 +38,8 @@ pub(super) const SYNCED: &str = "synced";
 pub(super) const TXN_CHECKSUMS: &str = "txnindex-checksums";
 /// The name of the file that tells of a [restored segment](super::restored).
 pub(super) const RESTORED: &str = "restored";
+/// The name of the file that says that [damage may hide the end of transactions](super::undecided).
+pub(super) const UNDECIDED: &str = "undecided";
 /// The files above, which describe a log's records and must not outlive them.
 pub(crate) const LOG_STATE_FILES: [&str; 10] = [
     SYNCED,
@@ -82,6 +84,7 @@ pub(super) struct Listing {
     pub(super) has_removals: bool,
     pub(super) has_restored: bool,
     pub(super) has_whole_from: bool,
+    pub(super) has_undecided: bool,
     pub(super) has_begun_outdating: bool,
     /// The names of all `.outdated` files.
     pub(super) outdated_files: BTreeSet<String>,
@@ -146,6 +149,8 @@ impl Listing {
                 listing.has_begun_outdating = true;
             } else if name == WHOLE_FROM {
                 listing.has_whole_from = true;
+            } else if name == UNDECIDED {
+                listing.has_undecided = true;
             } else if name.ends_with(OUTDATED_SUFFIX) {
                 listing.outdated_files.insert(name.to_owned());
                 listing

@@ -188,6 +188,10 @@ fn max_record_timestamp(segment: &Segment, min_offset: i64) -> Result<i64, ReadE
 /// The offset from which to search `segment` for a record at or after `target_ms`, by the time index. No earlier record
 /// reaches that time.
 fn start_offset(segment: &Segment, target_ms: i64) -> Result<i64, ReadError> {
+    // The index may have been built without the damaged batches.
+    if segment.has_damage() {
+        return Ok(0);
+    }
     // The last entry *before* the target: one at the target may be of a batch whose first records are later than
     // another batch's of the same time.
     let entry = match segment.time_index.lookup(target_ms.saturating_sub(1)) {

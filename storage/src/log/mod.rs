@@ -89,6 +89,7 @@ mod truncated_file;
 mod txn_checksums;
 mod txn_index_recovery;
 mod types;
+mod undecided;
 mod upkeep;
 mod whole_from;
 mod wide_gap;
@@ -238,6 +239,8 @@ pub struct Log {
     /// The known [`holes`], in order of their offsets.
     holes: RwLock<Vec<holes::Hole>>,
     damage: checked_read::DamageList,
+    /// Changes under the writer lock; see [`undecided`].
+    undecided: ArcSwapOption<undecided::Undecided>,
     freshness: freshness::Freshness,
     /// The cleaning lock, held by a pass of compaction and by a repair that replaces a segment.
     cleaning: Mutex<()>,
@@ -251,6 +254,7 @@ pub struct Log {
     outdated: ArcSwapOption<OutdatedLog>,
     /// Changes under the rewriting lock; see [`whole_from`].
     whole_from: AtomicI64,
+    has_whole_from_file: AtomicBool,
     /// Whether ended transactions wait for their markers to be replicated.
     has_unreplicated_txns: AtomicBool,
     /// The rewriting lock, held to replace or remove the files of segments. Ordinary appends do not need it.

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use parking_lot::{Mutex, RwLock};
 
 use super::damage::{Damage, Remainder, keep_file, keep_segments};
@@ -35,6 +35,7 @@ use super::recovery_mark::{RECOVERY_MARK, RecoveryMark};
 use super::roll_clock::RollClock;
 use super::truncated_file::TruncatedFile;
 use super::txn_checksums::find_damaged_txn_indexes;
+use super::whole_from::read_whole_from;
 use super::{Location, Log, NO_UNSTABLE_OFFSET, Rewrites, SyncEvidence, Writer};
 use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
 use crate::errors::{ReadError, StorageError};
@@ -92,15 +93,15 @@ impl OpenLog {
             segments = self.open_segments(&dir, &listing)?;
         }
         let synced_below = self.recovery_point.max(journaled_below);
+        let stored_whole_from = read_whole_from(&dir, &listing)?;
         let on_disk = OnDisk {
-            flushed_below: self.recovery_point.max(marked_below),
             synced_below: synced_below.max(marked_below),
             keeps_damage: !self.is_metadata(),
             end_offset: match self.recovery_point {
                 end_offset @ 1.. if self.was_clean => end_offset,
                 _ => UNKNOWN_END,
             },
-            is_compacted: self.config.cleanup_policy.compact || listing.has_whole_from,
+            whole_from: stored_whole_from.unwrap_or(0),
         };
         let trust = match &mark {
             _ if self.was_clean => Trust::Headers,
@@ -110,7 +111,7 @@ impl OpenLog {
         };
         let (mut segments, mut tail) =
             self.recover_segments(&dir, &mut listing, segments, trust, on_disk)?;
-        self.look_for_lost_end(&mut listing, tail.next_offset, synced_below)?;
+        self.look_for_lost_end(&mut listing, &tail, synced_below)?;
         let least_end_offset = self.recovery_point.max(self.log_start_offset.unwrap_or(0));
         mark.take_if(|mark| tail.next_offset < mark.offset().max(least_end_offset));
         if listing.has_mark && mark.is_none() {
@@ -143,7 +144,7 @@ impl OpenLog {
                 ..on_disk
             };
             (segments, tail) = self.recover_segments(&dir, &mut listing, all, trust, on_disk)?;
-            self.look_for_lost_end(&mut listing, tail.next_offset, synced_below)?;
+            self.look_for_lost_end(&mut listing, &tail, synced_below)?;
             self.log_dir
                 .recovery_points
                 .lower(&self.topic_partition, tail.next_offset)?;
@@ -190,6 +191,7 @@ impl OpenLog {
             tail = Tail {
                 next_offset: log_start_offset,
                 index_builder: IndexBuilder::new(),
+                may_have_been_longer: false,
             };
         }
         let mut segments = Vec::from_iter(segments.into_iter().map(Arc::new));
@@ -220,7 +222,7 @@ impl OpenLog {
             log.load_removals()?;
         }
         log.load_outdated_log(&listing, now_ms)?;
-        log.load_whole_from(&listing)?;
+        log.set_whole_from(stored_whole_from);
         log.rewriting.lock().gaps = evidence.compaction_gaps(&extents);
         if evidence
             .gaps
@@ -234,8 +236,8 @@ impl OpenLog {
         }
         log.list_recovered_damage()?;
         log.check_evidence()?;
-        let flushed = if has_holes {
-            // The recovery point must pass the holes, or the next crash would cost all records behind them.
+        let flushed = if has_holes || log.damage.is_any() {
+            // The recovery point must pass holes and damage, or the next crash could cost all records behind them.
             log.checkpoint_flushed_below(log.log_end_offset())
         } else if is_recovery_point_unknown && mark.is_none() {
             // With a recovery point of 0, the next recovery would take old gaps for records lost in a crash. Below a
@@ -252,17 +254,18 @@ impl OpenLog {
         Ok(log)
     }
 
-    /// Marks the log as [incomplete](super::incomplete) if it ends at `end_offset` although it was `synced_below` a
-    /// later one, or if nobody can tell. The journal's tails beyond that end must not come back among new records.
+    /// Marks the log as [incomplete](super::incomplete) if it ends at `tail` although it was `synced_below` a
+    /// later offset, or if nobody can tell. The journal's tails beyond that end must not come back among new records.
     fn look_for_lost_end(
         &self,
         listing: &mut Listing,
-        end_offset: i64,
+        tail: &Tail,
         synced_below: i64,
     ) -> Result<(), StorageError> {
+        let end_offset = tail.next_offset;
         let (journal, name) = (&self.log_dir.journal, &self.topic_partition);
         let is_short = end_offset.max(self.log_start_offset.unwrap_or(0)) < synced_below;
-        if is_short || journal.was_damaged() {
+        if is_short || tail.may_have_been_longer || journal.was_damaged() {
             self.mark_as_incomplete(listing)?;
         }
         if is_short {
@@ -350,7 +353,12 @@ impl OpenLog {
                 ..on_disk
             };
             let mut truncate = |segment: &mut Segment, damage: &Damage| {
-                self.truncate_at(listing, segment, damage, &mut later)
+                if !on_disk.leaves_hole_at(damage.offset)
+                    && (later.front()).is_some_and(|next| next.base_offset() != damage.offset)
+                {
+                    keep_segments(dir, later.drain(..), "an earlier segment is damaged")?;
+                }
+                self.truncate_at(listing, segment, damage)
             };
             let tail = recover_segment(
                 &mut segment,
@@ -360,6 +368,7 @@ impl OpenLog {
                 is_active,
             )?;
             if let Some(next) = later.front()
+                && !on_disk.leaves_hole_at(tail.next_offset)
                 && self.is_lost_in_crash(listing, &segment, tail.next_offset, next)
                 && !self.is_wide_gap(listing, tail.next_offset, next)?
                 && !self.has_brought_gap(listing, tail.next_offset..next.base_offset())?
@@ -431,21 +440,14 @@ impl OpenLog {
             && compacted_below.is_none_or(|offset| offset <= segment.base_offset())
     }
 
-    /// Ends `segment` at the damage. The `later` segments leave the log too, unless they continue it without a gap.
+    /// Ends `segment` at the damage.
     fn truncate_at(
         &self,
         listing: &mut Listing,
         segment: &mut Segment,
         damage: &Damage,
-        later: &mut VecDeque<Segment>,
     ) -> Result<(), StorageError> {
         let remainder = damage.remainder(segment)?;
-        if later
-            .front()
-            .is_some_and(|next| next.base_offset() != damage.offset)
-        {
-            keep_segments(&self.dir, later.drain(..), "an earlier segment is damaged")?;
-        }
         let is_torn = match remainder {
             Remainder::Zeros => true,
             // Without the recovery point, the batch may have been on disk whole. Apache Kafka has none for its metadata
@@ -509,6 +511,7 @@ impl OpenLog {
             log_end_offset,
             high_watermark,
             now_ms: self.now_ms,
+            epoch_at: &|offset| epochs.epoch_to_check(offset),
         };
         if listing.has_evicted {
             load_evicted_files(&mut producers, &mut replay, &segments)?;
@@ -516,7 +519,7 @@ impl OpenLog {
             producers.set_evicted_files([]);
         }
         let crashed_at = (!self.was_clean).then_some(self.recovery_point);
-        recover_producers(&mut producers, &segments, listing, replay, crashed_at)?;
+        let undecided = recover_producers(&mut producers, &segments, listing, replay, crashed_at)?;
         let is_covered = self.was_clean || mark.is_some_and(|mark| mark.offset() == log_end_offset);
         let rewrites = Rewrites {
             unmarked_bytes: if is_covered {
@@ -566,6 +569,7 @@ impl OpenLog {
             was_opened_with_evidence: false,
             holes: RwLock::default(),
             damage: Default::default(),
+            undecided: ArcSwapOption::from_pointee(undecided),
             freshness: Default::default(),
             cleaning: Mutex::default(),
             compaction_failure: Mutex::default(),
@@ -574,6 +578,7 @@ impl OpenLog {
             removals: Default::default(),
             outdated: Default::default(),
             whole_from: AtomicI64::new(0),
+            has_whole_from_file: AtomicBool::new(listing.has_whole_from),
             rewriting: Mutex::new(rewrites),
             is_closed: AtomicBool::new(false),
             failure: OnceLock::new(),

@@ -1,4 +1,4 @@
-//! Rebuilds the producer state and the transaction indexes of a log that is being opened.
+//! Rebuilds the producer state and the transaction indexes of a log that is being opened, or was repaired.
 
 use std::sync::Arc;
 
@@ -6,6 +6,7 @@ use super::Log;
 use super::listing::Listing;
 use super::producers::{Replay, aborted};
 use super::txn_index_recovery::TxnIndexRecovery;
+use super::undecided::{ReplayDue, Undecided};
 use crate::errors::{StorageError, is_transient};
 use crate::index::AbortedTxn;
 use crate::mapped_file::SyncError;
@@ -15,14 +16,14 @@ use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
 /// Rebuilds `producers` from a snapshot and the batches after it, and with the same replay the transaction indexes that
-/// may be incomplete. `recovery_point` is `None` after a clean shutdown.
+/// may be incomplete. `recovery_point` is `None` after a clean shutdown. Returns what damage leaves undecided.
 pub(super) fn recover_producers(
     producers: &mut ProducerStateManager,
     segments: &SegmentList,
     listing: &Listing,
     mut replay: Replay<'_>,
     recovery_point: Option<i64>,
-) -> Result<(), StorageError> {
+) -> Result<Option<Undecided>, StorageError> {
     let all = segments.as_slice();
     // Check every index first. A failure for lack of descriptors or memory ends the start of this log, so below, an
     // index that cannot be read is damaged.
@@ -34,12 +35,21 @@ pub(super) fn recover_producers(
     let is_lost = |segment: &Segment| listing.lost_txn_indexes.contains(&segment.base_offset());
     let has_file = |segment: &Segment| listing.txn_indexes.contains(&segment.base_offset());
     let is_unusable = |segment: &Arc<Segment>| is_lost(segment) || !segment.txn_index.is_sane();
-    replay.mark.take_if(|_| all.iter().any(is_unusable));
+    let due = (listing.has_undecided.then(|| ReplayDue::read(replay.dir))).transpose()?;
+    let first_unusable = all.iter().find(|it| is_unusable(it));
+    (replay.mark).take_if(|_| first_unusable.is_some() || due.is_some());
     let marked_below = replay.mark.map(|mark| mark.offset());
-    // A crash may have cost the last entries of a transaction index from this segment on.
-    let suspect_from = marked_below
-        .or(recovery_point)
-        .map_or(all.len(), |offset| segments.index_for(offset));
+    // A crash may have cost the entries of a transaction index from this offset on.
+    let flushed_below = marked_below.or(recovery_point);
+    let suspect_from = (flushed_below
+        .into_iter()
+        .chain(due.map(|it| it.offset))
+        .min())
+    .map_or(all.len(), |offset| segments.index_for(offset));
+    let aborts_known_below = (flushed_below.into_iter())
+        .chain(first_unusable.map(|it| it.base_offset()))
+        .chain(due.map(|it| it.aborts_known_below))
+        .fold(replay.end_offset, i64::min);
     // An older log, or one with another history, may have been laid beside an index.
     let end_offset = replay.end_offset;
     let may_be_in = |segment: &Segment, txn: &AbortedTxn| {
@@ -61,14 +71,15 @@ pub(super) fn recover_producers(
     if let Some((first, _)) = doubtful.first() {
         // A segment without a transaction index had no abort before a flushed snapshot, so the replay may begin at that
         // snapshot. An existing index can only be completed by a replay of its whole segment.
-        let flushed = recovery_point.filter(|_| !has_file(first) && !is_lost(first));
+        let flushed =
+            recovery_point.filter(|_| !has_file(first) && !is_lost(first) && due.is_none());
         replay.latest_snapshot = first
             .base_offset()
             .max(flushed.unwrap_or(0))
             .min(replay.latest_snapshot);
     }
     let mut compared = Ok(());
-    let is_complete = Log::rebuild_producers(producers, segments, &replay, |segment, txn| {
+    let skipped = Log::rebuild_producers(producers, segments, &replay, |segment, txn| {
         if txn.is_aborted
             && compared.is_ok()
             && let Ok(at) =
@@ -79,12 +90,20 @@ pub(super) fn recover_producers(
         }
     })?;
     compared?;
+    let undecided = Undecided::after(&skipped, aborts_known_below);
+    if let Some(undecided) = undecided.as_ref().filter(|it| Some(it.due) != due) {
+        undecided.write(replay.dir)?;
+    }
     for (segment, mut recovery) in doubtful {
         let failed = |error| failed(segment, error);
-        if !is_complete {
+        if !skipped.is_empty() {
             // The index knows of batches that can no longer be read.
+            let is_better = |txn: &AbortedTxn| {
+                txn.last_offset < aborts_known_below
+                    || (skipped.iter()).any(|it| it.offsets.contains(&txn.last_offset))
+            };
             recovery
-                .keep_unreplayed(|txn| may_be_in(segment, txn))
+                .keep_unreplayed(|txn| is_better(txn) && may_be_in(segment, txn))
                 .map_err(failed)?;
         }
         // An empty file must not stay, or each start would replay its segment.
@@ -110,7 +129,10 @@ pub(super) fn recover_producers(
     for segment in segments.as_slice() {
         segment.finish_and_close()?;
     }
-    Ok(())
+    if undecided.is_none() && due.is_some() {
+        Undecided::remove(replay.dir)?;
+    }
+    Ok(undecided)
 }
 
 /// Whether the log contradicts `txn`, an entry in the transaction index of `segment`: the offset of its marker belongs

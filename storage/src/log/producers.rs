@@ -12,6 +12,7 @@ use super::ended_transactions::end_compacted_transactions;
 use super::evicted_producers::write_evicted_if_due;
 use super::listing::remove;
 use super::recovery_mark::RecoveryMark;
+use super::undecided::Skipped;
 use super::{AppendOrigin, Log, ProducerStateView, Writer};
 use crate::errors::{AppendError, ReadError, StorageError};
 use crate::index::AbortedTxn;
@@ -19,8 +20,9 @@ use crate::producer_state::{
     BatchMetadata, CompletedTxn, HistoryScan, ProducerSnapshot, ProducerStateManager,
     SequenceCheck, VerificationGuard, snapshot_file,
 };
-use crate::record_batch::{BatchHeader, verify_crc};
+use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
+use crate::segment::check::{CheckedBatches, Expected};
 use crate::segment::list::SegmentList;
 
 /// The size of the first piece of the log that is searched for a producer's older batches. Each further piece is twice
@@ -274,13 +276,14 @@ impl Log {
     /// The aborted transactions that overlap `[from_offset, to_offset)`, in order of their markers.
     ///
     /// # Errors
-    /// When a transaction index cannot be read.
+    /// When a transaction index cannot be read, or the offsets are not [decided](Self::decided_until).
     pub fn aborted_transactions(
         &self,
         from_offset: i64,
         to_offset: i64,
     ) -> Result<Vec<AbortedTxn>, ReadError> {
         self.check_open()?;
+        self.check_decided(from_offset..to_offset)?;
         let search = |segments: &SegmentList| {
             let found = find_aborted(segments, from_offset..to_offset, usize::MAX);
             // The files of a log that was deleted meanwhile are gone.
@@ -298,55 +301,66 @@ impl Log {
 
     /// Makes `producers` what the log up to `end_offset` says: the latest snapshot at or before
     /// `latest_snapshot`, then the batches that follow it. `on_completed` is told of every transaction that ends,
-    /// with the segment of its marker. Corrupt snapshots are set aside. Returns whether every batch could be read.
+    /// with the segment of its marker. Corrupt snapshots are set aside. Returns what it could not read.
     pub(super) fn rebuild_producers(
         producers: &mut ProducerStateManager,
         segments: &SegmentList,
         replay: &Replay<'_>,
         mut on_completed: impl FnMut(&Arc<Segment>, &CompletedTxn),
-    ) -> Result<bool, StorageError> {
+    ) -> Result<Vec<Skipped>, StorageError> {
         // Batches below the log's start count too: a transaction may have begun there.
         let first = segments.as_slice().first();
         let first_offset = first.map_or(replay.log_start_offset, |first| first.base_offset());
         let from = load_snapshot(producers, replay, first_offset)?;
         end_compacted_transactions(producers, segments, from, replay.end_offset)?;
-        let (mut is_complete, mut has_skipped) = (true, false);
-        for segment in &segments.as_slice()[segments.index_for(from)..] {
-            let size = segment.size();
-            let start = if from > segment.base_offset() {
-                match segment.find(from, size) {
-                    Ok(Some(found)) => found.position,
-                    Ok(None) => continue,
-                    Err(ReadError::Storage(error)) => return Err(error),
-                    // The scan reports the damage and skips it.
-                    Err(_) => 0,
-                }
-            } else {
-                0
+        let mut skipped: Vec<Skipped> = Vec::new();
+        let all = segments.as_slice().iter().enumerate();
+        for (index, segment) in all.skip(segments.index_for(from)) {
+            let expected = Expected {
+                end_offset: segments.end_offset_of(index, replay.log_end_offset),
+                // One wrong bit turns an abort into a commit, or the next batch into a duplicate.
+                skim_below: from,
+                epoch_at: replay.epoch_at,
             };
-            is_complete &= segment.scan_readable(start, |header, bytes| {
-                if (from..replay.end_offset).contains(&header.base_offset) {
-                    // One wrong bit turns an abort into a commit, or the next batch into a duplicate.
-                    if header.producer_id != -1 && verify_crc(bytes).is_err() {
-                        segment.set_has_damage(true);
-                        has_skipped = true;
-                        return;
-                    }
-                    if let Some(txn) = producers.apply(header, bytes) {
-                        on_completed(segment, &txn);
-                        if txn.last_offset < replay.high_watermark {
-                            producers.on_high_watermark_updated(replay.high_watermark);
+            if from >= expected.end_offset {
+                continue;
+            }
+            let replay_batches = |batches: &mut CheckedBatches<'_>| {
+                while batches.next_offset() < replay.end_offset
+                    && let Some(batch) = batches.next()
+                {
+                    match batch {
+                        Ok(batch)
+                            if (from..replay.end_offset).contains(&batch.header.base_offset) =>
+                        {
+                            if let Some(txn) =
+                                producers.apply(&batch.header, batches.bytes_of(&batch))
+                            {
+                                skipped.iter_mut().for_each(|it| it.on_completed(&txn));
+                                on_completed(segment, &txn);
+                                if txn.last_offset < replay.high_watermark {
+                                    producers.on_high_watermark_updated(replay.high_watermark);
+                                }
+                            }
+                            producers.thin_out(replay.now_ms);
+                            write_evicted_if_due(producers, replay.dir);
+                        }
+                        Ok(_) => {}
+                        Err(fault) => {
+                            let flaw = segment.skip_fault(batches, &fault)?;
+                            if flaw.offsets.end > from.max(flaw.offsets.start) {
+                                skipped.push(Skipped::at(&flaw, producers, segments)?);
+                            }
                         }
                     }
-                    producers.thin_out(replay.now_ms);
-                    write_evicted_if_due(producers, replay.dir);
                 }
-            })?;
+                Ok::<_, StorageError>(())
+            };
+            segment.scan_checked(from, expected, replay_batches)?;
         }
         producers.update_map_end_offset(replay.end_offset);
-        is_complete &= !has_skipped;
-        producers.incomplete_from = (!is_complete).then_some(from);
-        Ok(is_complete)
+        producers.incomplete_from = (!skipped.is_empty()).then_some(from);
+        Ok(skipped)
     }
 
     /// Tells rebuilt `producers` the high watermark, and publishes their first unstable offset to readers.
@@ -393,6 +407,8 @@ pub(super) struct Replay<'a> {
     /// The transactions that end below it are not remembered.
     pub(super) high_watermark: i64,
     pub(super) now_ms: i64,
+    /// See [`Expected::epoch_at`].
+    pub(super) epoch_at: &'a dyn Fn(i64) -> Option<i32>,
 }
 
 impl<'a> Replay<'a> {
@@ -408,6 +424,7 @@ impl<'a> Replay<'a> {
             log_end_offset: i64::MAX,
             high_watermark: i64::MAX,
             now_ms: 0,
+            epoch_at: &|_| None,
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Verifies the end of a log when it is opened, and completes its offset and time indexes.
 //!
 //! After a clean shutdown, only the headers of the batches behind the active segment's last index entry are checked.
-//! After a crash, every batch from the recovery point on is checked with its checksum, up to the first invalid byte. A
+//! After a crash, every batch from the recovery point on is checked with its checksum, up to a torn write. A
 //! valid [recovery mark](super::recovery_mark) takes the place of the recovery point. The bytes are read from the disk
 //! again, since the page cache may show bytes whose writeback has failed.
 //!
 //! # Invariants
 //!
 //! - Damage that no crash can have caused [stays](OnDisk) in the segment, for readers to find and other replicas to
-//!   repair. It does not cost the batches after it.
+//!   repair. It does not cost the batches after it, and its offsets are not given out again.
 //! - Afterwards the indexes point only at batches that are in the segment.
 //!
 //! # Example
@@ -19,12 +19,14 @@
 
 use crate::errors::StorageError;
 use crate::index::{OffsetEntry, TimeEntry};
-use crate::record_batch::{BatchHeader, verify_crc, was_transactional};
-use crate::segment::check::{CheckedBatches, Expected, Flaw, UNKNOWN_END};
+use crate::record_batch::BatchHeader;
+use crate::segment::check::{CheckedBatches, Expected, Fault, Flaw, Shape, UNKNOWN_END};
 use crate::segment::{IndexBuilder, Segment};
 
 use super::damage::Damage;
 use super::listing::Listing;
+
+const LAST_HAS_MOVED: &str = "the offsets of the last batch do not continue the log";
 
 /// How far recovery trusts a segment's batches, which decides how much it verifies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,53 +40,61 @@ pub(super) enum Trust {
 /// What is known to have been whole on disk, so that damage there is no write that a crash has torn.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OnDisk {
-    /// The batches below were on disk with their transaction indexes.
-    pub(super) flushed_below: i64,
-    /// The batches below were on disk. At least `flushed_below`.
+    /// The batches below were on disk.
     pub(super) synced_below: i64,
     /// Whether other replicas can repair the log. Nobody does that for the metadata log, but the quorum supplies what is
     /// cut off.
     pub(super) keeps_damage: bool,
     /// Where the segment ended, or [`UNKNOWN_END`].
     pub(super) end_offset: i64,
-    /// Whether gaps between batches are to be expected.
-    pub(super) is_compacted: bool,
+    /// Compaction has left no gap before a batch from this offset on, neither here nor on a leader.
+    pub(super) whole_from: i64,
 }
 
 impl OnDisk {
     /// For a segment that has not been through a crash.
     pub(super) fn until(end_offset: i64) -> Self {
         Self {
-            flushed_below: end_offset,
             synced_below: end_offset,
             keeps_damage: true,
             end_offset,
-            is_compacted: true,
+            whole_from: end_offset,
         }
     }
 
-    /// Whether the log's last batch, with `header`, is one flipped bit away from continuing at `next_offset`, and nothing
-    /// vouches for that gap. A wrong offset would make the log look longer than those of the other replicas.
-    fn doubts_last(&self, header: &BatchHeader, next_offset: i64) -> bool {
-        self.end_offset == UNKNOWN_END
-            && !self.is_compacted
-            && header.records_count > 0
-            && (header.base_offset ^ next_offset).count_ones() == 1
-            && header.next_offset() > self.flushed_below
+    /// Whether a segment that ends at `offset`, before the next one begins, has lost records that were synced. No crash
+    /// does that, so the later segments stay, behind a [hole](super::holes).
+    pub(super) fn leaves_hole_at(&self, offset: i64) -> bool {
+        self.keeps_damage && offset < self.synced_below
     }
 
-    /// Whether `flaw` in the segment's `bytes` can stay in the log. The transactions behind `flushed_below` are rebuilt
-    /// from the batches, which only works around a single batch that is part of none.
-    fn keeps(&self, flaw: &Flaw, bytes: &[u8]) -> bool {
-        let bytes = &bytes[flaw.positions.start as usize..flaw.positions.end as usize];
-        let is_plain_batch = |header: BatchHeader| {
-            let is_one = header.size_in_bytes() == bytes.len() || verify_crc(bytes).is_ok();
-            is_one && !was_transactional(bytes, &header)
+    /// Whether the log's last batch, with `header`, has a gap behind `next_offset` that nothing explains. A wrong offset
+    /// would make the log look longer than those of the other replicas.
+    fn doubts_last(&self, header: &BatchHeader, next_offset: i64) -> bool {
+        if self.end_offset != UNKNOWN_END || header.base_offset == next_offset {
+            return false;
+        }
+        if next_offset < self.synced_below {
+            return header.next_offset() > self.synced_below;
+        }
+        // Only a leader with a hole, or Apache Kafka as the leader, leaves a gap without a trace.
+        let may_have_flipped =
+            next_offset < self.whole_from || (header.base_offset ^ next_offset).count_ones() == 1;
+        header.records_count > 0 && header.base_offset >= self.whole_from && may_have_flipped
+    }
+
+    /// The offset at which the log goes on behind `flaw`, if that stays in it; `None` if the segment, which has `size`
+    /// bytes, ends before it. What was synced stays. Of the rest only whole batches do, since a power cut can leave
+    /// anything there.
+    fn offset_behind(&self, flaw: &Flaw, size: u32) -> Option<i64> {
+        let was_synced = flaw.offsets.start < self.synced_below;
+        let was_whole = matches!(flaw.shape, Shape::OneBatch | Shape::Overlap);
+        let end_offset = match flaw.offsets.end {
+            UNKNOWN_END => was_synced.then_some(self.synced_below)?,
+            end_offset => end_offset,
         };
-        let header = bytes.first_chunk().map(BatchHeader::read);
-        flaw.hides_records()
-            && flaw.offsets.end != UNKNOWN_END
-            && (flaw.offsets.end <= self.flushed_below || header.is_some_and(is_plain_batch))
+        let is_inside = flaw.hides_records() || flaw.positions.end < size;
+        (is_inside && (was_synced || was_whole)).then_some(end_offset)
     }
 }
 
@@ -95,6 +105,8 @@ pub(super) struct Tail {
     pub(super) next_offset: i64,
     /// The state that decides when the next index entry is due.
     pub(super) index_builder: IndexBuilder,
+    /// Whether the log ends in damage that may have had later offsets too.
+    pub(super) may_have_been_longer: bool,
 }
 
 /// Where a walk begins, and the index entries that stay.
@@ -124,7 +136,7 @@ impl Start {
             offsets.retain(|entry| entry.offset <= offset && entry.position < segment.size());
             let last = *offsets.last()?;
             let found = segment.find(last.offset, segment.size()).ok()??;
-            if found.position != last.position {
+            if found.position != last.position || found.header.base_offset > last.offset {
                 return None;
             }
             times.retain(|entry| entry.offset <= last.offset);
@@ -274,7 +286,7 @@ fn recover_from(
     let mut builder = IndexBuilder::after(times.last().copied());
     let mut found_times = FoundTimes::of(segment);
     let (size, base_offset) = (segment.size(), segment.base_offset());
-    let (mut next_offset, mut damage) = (base_offset, None);
+    let (mut next_offset, mut damage, mut may_have_been_longer) = (base_offset, None, false);
     if start_position < size {
         let map = segment.map_for_scan(start_position, size, trust != Trust::Headers)?;
         let expected = Expected {
@@ -288,18 +300,14 @@ fn recover_from(
         let bytes = map.get(0..size as usize);
         let mut batches = CheckedBatches::new(bytes, base_offset, start_position, expected);
         while let Some(batch) = batches.next() {
-            match batch {
+            let (position, fault) = match batch {
                 Ok(batch)
                     if trust != Trust::Headers
                         && batch.end_position() == size
                         && (batch.position > start_position || start_position == 0)
                         && on_disk.doubts_last(&batch.header, next_offset) =>
                 {
-                    damage = Some(Damage {
-                        position: batch.position,
-                        offset: next_offset,
-                        reason: "the offsets of the last batch do not continue the log".to_owned(),
-                    });
+                    (batch.position, None)
                 }
                 Ok(batch) => {
                     next_offset = batch.header.next_offset();
@@ -311,32 +319,40 @@ fn recover_from(
                     if let (Some(found), Some(max)) = (&mut found_times, builder.max_timestamp()) {
                         found.on_max(max);
                     }
+                    continue;
                 }
-                Err(fault) => {
-                    // Bytes that could not be read must not be cut off as a torn tail.
-                    segment.check_readable()?;
-                    let position = batches.position();
-                    if start_position > 0 && position == start_position {
-                        return Ok(None);
-                    }
-                    let found = Damage {
-                        position,
-                        offset: next_offset,
-                        reason: fault.to_string(),
-                    };
-                    let was_whole = on_disk.keeps_damage
-                        && (next_offset < on_disk.synced_below
-                            || !found.has_unwritten_sector(segment)?);
-                    let flaw = was_whole.then(|| batches.pass(&fault));
-                    let Some(flaw) = flaw.filter(|flaw| on_disk.keeps(flaw, bytes)) else {
-                        damage = Some(found);
-                        break;
-                    };
-                    next_offset = flaw.offsets.end;
-                    builder.on_damage();
-                    segment.set_has_damage(true);
-                }
+                Err(fault) => (batches.position(), Some(fault)),
+            };
+            // Bytes that could not be read must not be cut off as a torn tail.
+            segment.check_readable()?;
+            if start_position > 0 && position == start_position {
+                return Ok(None);
             }
+            let found = Damage {
+                position,
+                offset: next_offset,
+                reason: (fault.as_ref()).map_or(LAST_HAS_MOVED.to_owned(), Fault::to_string),
+            };
+            let may_stay = on_disk.keeps_damage
+                && (next_offset < on_disk.synced_below || !found.has_unwritten_sector(segment)?);
+            let flaw = may_stay.then(|| match &fault {
+                Some(fault) => batches.pass(fault),
+                None => Flaw {
+                    positions: position..size,
+                    offsets: next_offset..UNKNOWN_END,
+                    shape: Shape::OneBatch,
+                    reason: found.reason.clone(),
+                },
+            });
+            let staying = flaw.and_then(|flaw| Some((on_disk.offset_behind(&flaw, size)?, flaw)));
+            let Some((offset, flaw)) = staying else {
+                damage = Some(found);
+                break;
+            };
+            next_offset = offset;
+            may_have_been_longer = flaw.offsets.end == UNKNOWN_END && flaw.shape != Shape::OneBatch;
+            builder.on_damage();
+            segment.set_has_damage(true);
         }
         segment.check_readable()?;
     }
@@ -361,11 +377,20 @@ fn recover_from(
     {
         max.push_if_later(&mut times);
     }
+    // Of damaged batches, only an index that has not been through a crash has the true timestamps.
+    if let Some(found) = &found_times
+        && trust == Trust::Headers
+        && segment.has_damage()
+    {
+        times.clone_from(&found.entries);
+        segment.rebuild_indexes_later();
+    }
     replace_if_changed(segment, &offsets, &times, found_times, trust)?;
     segment.set_max_timestamp(builder.max_timestamp());
     Ok(Some(Tail {
         next_offset,
         index_builder: builder,
+        may_have_been_longer,
     }))
 }
 

@@ -12,9 +12,8 @@ use super::lost_markers::remove_snapshots_after;
 use super::{CompactionError, Log};
 use crate::errors::StorageError;
 use crate::record_batch::{BATCH_HEADER_BYTES, Batches, verify_crc};
-use crate::segment::check::Flaw;
+use crate::segment::check::{Flaw, Shape};
 use crate::segment::{CLEANED_SUFFIX, Segment};
-use crate::types::LeaderEpoch;
 
 /// A segment is copied in pieces of this size.
 const COPY_BYTES: usize = 1 << 20;
@@ -22,7 +21,7 @@ const COPY_BYTES: usize = 1 << 20;
 /// How the log that a copy comes from relates to the damaged one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Likeness {
-    /// Neither is compacted, so a copy must have every offset. It may be the first part only.
+    /// Neither was ever compacted, so a copy must have every offset. It may be the first part only.
     Uncompacted,
     /// The copy has all that the other log has at these offsets, and that may stand for what this one had.
     CompactedAlike,
@@ -46,9 +45,23 @@ impl Log {
         now_ms: i64,
     ) -> Result<bool, StorageError> {
         let rewrites = self.rewriting.lock();
-        let (Some((segment, flaw)), Some(covered)) =
-            (self.same_flaw(offsets)?, self.check_copy(offsets, batches))
-        else {
+        let Some((segment, flaw)) = self.same_flaw(offsets)? else {
+            return Ok(false);
+        };
+        let covered = self.check_copy(offsets, batches);
+        let own = segment.slice(flaw.positions.start, flaw.positions.end)?;
+        if !batches.is_empty() && own.starts_with(batches) {
+            // Nothing is to be written. If both replicas have batches that the checkpoint contradicts, that is wrong.
+            let is_confirmed = covered.is_none() && flaw.shape != Shape::Overlap;
+            if is_confirmed {
+                self.rebuild_epochs_for(offsets)?;
+                drop(rewrites);
+                self.replay_if_skipped(offsets)?;
+            }
+            return Ok(is_confirmed);
+        }
+        drop(own);
+        let Some(covered) = covered else {
             return Ok(false);
         };
         let unbroken = covered.filter(|_| likeness == Likeness::Uncompacted);
@@ -123,20 +136,23 @@ impl Log {
             segment = %segment.path().display(), offset = flaw.offsets.start, kept_in = %kept_in.display(),
             "truncating a damaged segment; the removed bytes are kept"
         );
-        // A search for the damaged offset itself would fail.
-        match flaw.offsets.start - 1 {
-            sound if sound >= self.log_start_offset() => self.truncate_to(sound)?,
+        match flaw.offsets.start {
+            offset if offset > self.log_start_offset() => self.truncate_to(offset)?,
             _ => self.truncate_fully_and_start_at(self.log_start_offset())?,
         }
         self.check_damage_again()?;
         Ok(true)
     }
 
-    /// Resumes compaction, and replays the producers again if their last replay had to skip the `offsets`.
     pub(super) fn on_repaired(&self, offsets: &Range<i64>) -> Result<(), StorageError> {
+        self.replay_if_skipped(offsets)
+    }
+
+    /// Resumes compaction, and replays the producers and transactions again if a replay has had to skip the `offsets`.
+    pub(super) fn replay_if_skipped(&self, offsets: &Range<i64>) -> Result<(), StorageError> {
         *self.compaction_failure.lock() = None;
         self.note_use();
-        let _rewriting = self.rewriting.lock();
+        let mut rewrites = self.rewriting.lock();
         let mut writer = self.writer.lock();
         let replayed_from = writer.producers.incomplete_from;
         let Some(from) = replayed_from.filter(|from| *from < offsets.end) else {
@@ -144,14 +160,8 @@ impl Log {
         };
         self.check_open()?;
         remove_snapshots_after(&self.dir(), self.segments.load().as_slice(), from)?;
-        let reloaded = self.reload_producers(&mut writer, self.log_end_offset());
-        reloaded.inspect_err(|error| self.set_failed(error.clone()))?;
-        // Each abort since then was indexed without these batches.
-        if writer.producers.incomplete_from.is_none() {
-            let segments = self.segments.load();
-            self.rebuild_txn_indexes(&segments.as_slice()[segments.index_for(from)..])?;
-        }
-        Ok(())
+        let reloaded = self.reload_producers(&mut rewrites, &mut writer, self.log_end_offset());
+        reloaded.inspect_err(|error| self.set_failed(error.clone()))
     }
 
     pub(super) fn same_flaw(
@@ -170,10 +180,10 @@ impl Log {
         for batch in &mut all {
             let (header, bytes) = batch.ok()?;
             verify_crc(bytes).ok()?;
-            let epoch = LeaderEpoch(header.partition_leader_epoch);
+            let epoch = header.partition_leader_epoch;
             if header.base_offset < next_offset
                 || header.next_offset() > offsets.end
-                || (self.epoch_for_offset(header.last_offset())).is_some_and(|own| own != epoch)
+                || (self.epoch_to_check(header.last_offset())).is_some_and(|own| own != epoch)
             {
                 return None;
             }

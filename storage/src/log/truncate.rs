@@ -7,20 +7,26 @@
 //! For example, a log has the segments 0, 100 and 200, and a batch holds offsets 148 to 152. `truncate_to(150)` lowers
 //! the checkpoints to 148, deletes segment 200, and shortens segment 100 to the start of that batch, since batches are
 //! removed whole. The log then ends at 148, and producer state is rebuilt up to there.
+//!
+//! Damage before the offset stays, also if the log then ends in it: a replica that is in sync must not lose offsets that
+//! are committed, and a repair brings their records back.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::evicted_producers::load_evicted_files;
-use super::listing::{LOST_SUFFIX, remove};
+use super::listing::{LOST_SUFFIX, Listing, remove};
+use super::producer_recovery::recover_producers;
 use super::producers::Replay;
 use super::recovery::{OnDisk, Trust, recover_segment};
 use super::recovery_mark::RECOVERY_MARK;
 use super::roll_clock::RollClock;
+use super::undecided::Undecided;
 use super::{Log, Rewrites, Writer};
 use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
 use crate::errors::{ReadError, StorageError};
 use crate::mapped_file::check_spare_descriptors;
+use crate::segment::check::{Fault, Flaw};
 use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, LOG_FIRST, Segment, file_name};
 
@@ -83,7 +89,15 @@ impl Log {
         // Batches are cut off whole, so the log may end before the offset.
         epochs.truncate_from_end(offset.min(self.log_end_offset()));
         self.on_shortened.call();
-        epochs.flush()
+        epochs.flush()?;
+        drop((epochs, writer));
+        if offset < log_end_offset && self.active_segment()?.has_damage() {
+            // Only the recovery point can tell a start where a log ends that ends in damage.
+            self.checkpoint_flushed_below(self.log_end_offset())?;
+            self.check_damage_again()?;
+            self.list_recovered_damage()?;
+        }
+        Ok(())
     }
 
     /// Removes the batches that reach `offset`: lowers the checkpoints, then shortens the log. The caller holds the
@@ -120,7 +134,7 @@ impl Log {
         self.check_writeback()?;
         check_spare_descriptors(&self.location().dir)?;
         let old_start = self.log_start_offset();
-        self.replace_tail(writer, last, end, new_end, kept_at_ms)
+        self.replace_tail(rewrites, writer, last, end, new_end, kept_at_ms)
             .and_then(|()| self.trim_gaps(rewrites))
             .inspect_err(|error| self.set_failed(error.clone()))?;
         self.forget_holes(|hole| hole.start >= new_end);
@@ -140,24 +154,11 @@ impl Log {
         segments: &'a SegmentList,
         offset: i64,
     ) -> Result<(&'a Arc<Segment>, u32, i64), StorageError> {
-        let candidates = segments
-            .as_slice()
-            .iter()
-            .take(segments.index_for(offset) + 1);
+        let candidates = segments.as_slice().iter().enumerate();
         let mut cut: Option<(&Arc<Segment>, u32, i64)> = None;
-        for segment in candidates.rev() {
-            let (position, end_offset) = match truncation_point(segment, offset) {
-                Ok(point) => point,
-                Err(ReadError::Storage(error)) => return Err(error),
-                Err(error) if cut.is_some() => {
-                    tracing::warn!(
-                        %error,
-                        "cannot determine the end offset of the segment before the truncation point"
-                    );
-                    break;
-                }
-                Err(error) => return Err(StorageError::corrupt(segment.path(), error.to_string())),
-            };
+        for (index, segment) in candidates.take(segments.index_for(offset) + 1).rev() {
+            let point = self.truncation_point(segments, index, offset);
+            let (position, end_offset) = point.map_err(|error| self.storage_error(error))?;
             if cut.is_none_or(|(_, _, later_end)| end_offset < later_end) {
                 cut = Some((segment, position, end_offset));
             }
@@ -168,10 +169,54 @@ impl Log {
         cut.ok_or_else(|| StorageError::corrupt(&*self.location().dir, "no segment"))
     }
 
+    /// Where the segment at `index` would end if truncated to `offset`: the position, and the offset behind the last
+    /// batch that stays, which is the base offset if none does.
+    fn truncation_point(
+        &self,
+        segments: &SegmentList,
+        index: usize,
+        offset: i64,
+    ) -> Result<(u32, i64), ReadError> {
+        // A wrong index entry could begin the walk with the batch that reaches `offset`, and hide the end of the one before.
+        let mut from = offset;
+        loop {
+            let (point, first_offset) = self.walk_checked(segments, index, from, |batches| {
+                let start = batches.position();
+                let first_offset = batches.peek().map(|first| first.base_offset);
+                let mut point = (start, batches.next_offset());
+                while let Some(batch) = batches.next() {
+                    point = match batch {
+                        Ok(batch) if batch.header.last_offset() >= offset => break,
+                        Ok(batch) => (batch.end_position(), batch.header.next_offset()),
+                        Err(fault) => {
+                            let flaw = batches.pass(&fault);
+                            if stays(&flaw, &fault, offset) {
+                                (flaw.positions.end, flaw.offsets.end.min(offset))
+                            } else if flaw.offsets.is_empty() {
+                                continue;
+                            } else {
+                                break;
+                            }
+                        }
+                    };
+                }
+                Ok((
+                    point,
+                    first_offset.filter(|_| start > 0 && point.0 == start),
+                ))
+            })?;
+            match first_offset {
+                Some(first_offset) => from = first_offset.min(from - 1),
+                None => return Ok(point),
+            }
+        }
+    }
+
     /// Makes the first `size` bytes of `last`, which end at offset `new_end`, the active segment. Removes all later
     /// segments, rebuilds producer state, and forces the result to disk.
     fn replace_tail(
         &self,
+        rewrites: &mut Rewrites,
         writer: &mut Writer,
         last: &Arc<Segment>,
         size: u32,
@@ -207,7 +252,7 @@ impl Log {
         self.log_start_offset.fetch_min(new_end, Ordering::AcqRel);
         // A map that `active` makes meanwhile ends at its size, and so has none of the bytes that go.
         active.take_over_from(last)?;
-        self.reload_producers(writer, new_end)?;
+        self.reload_producers(rewrites, writer, new_end)?;
         // Without a sync, a power cut could bring the removed batches back among later ones.
         self.sync(&active)?;
         self.sync_dir()
@@ -233,6 +278,7 @@ impl Log {
     /// Rebuilds producer state for a log that was repaired, or truncated to `end_offset`.
     pub(super) fn reload_producers(
         &self,
+        rewrites: &mut Rewrites,
         writer: &mut Writer,
         end_offset: i64,
     ) -> Result<(), StorageError> {
@@ -246,12 +292,26 @@ impl Log {
             log_end_offset: end_offset,
             high_watermark: self.high_watermark(),
             now_ms: highwater_host::clock::now_ms(),
+            epoch_at: &|offset| self.epoch_to_check(offset),
         };
         let segments = self.segments.load_full();
         if !writer.producers.evicted_files().is_empty() {
             load_evicted_files(&mut writer.producers, &mut replay, &segments)?;
         }
-        Self::rebuild_producers(&mut writer.producers, &segments, &replay, |_, _| {})?;
+        let producers = &mut writer.producers;
+        let undecided = if self.undecided.load().is_some() {
+            // Each abort behind the damage was indexed without it.
+            self.forget_txn_checksums(rewrites);
+            let mut listing = Listing::default();
+            listing.has_undecided = true;
+            recover_producers(producers, &segments, &listing, replay, None)?
+        } else {
+            let skipped = Self::rebuild_producers(producers, &segments, &replay, |_, _| {})?;
+            let undecided = Undecided::after(&skipped, end_offset);
+            (undecided.iter()).try_for_each(|it| it.write(replay.dir))?;
+            undecided
+        };
+        self.undecided.store(undecided.map(Arc::new));
         self.on_producers_rebuilt(&mut writer.producers);
         Ok(())
     }
@@ -313,6 +373,8 @@ impl Log {
             self.replace_all_segments(offset, kept_at_ms)?
         };
         self.forget_holes(|_| true);
+        // The next start removes the file.
+        self.undecided.store(None);
         self.segments.store(Arc::new(SegmentList::new(vec![new])));
         self.log_end_offset.store(offset, Ordering::Release);
         self.log_start_offset.store(offset, Ordering::Release);
@@ -417,17 +479,10 @@ impl Log {
     }
 }
 
-/// Where `segment` would end if truncated to `offset`: the byte position of the first batch that reaches `offset`, and
-/// the offset after the last batch that stays (the base offset if none does).
-fn truncation_point(segment: &Segment, offset: i64) -> Result<(u32, i64), ReadError> {
-    let (position, first_dropped) = match segment.find(offset, segment.size())? {
-        Some(found) => (found.position, found.header.base_offset),
-        None => (segment.size(), offset),
-    };
-    let last_kept = segment.last_before(first_dropped)?;
-    segment.check_readable()?;
-    Ok((
-        position,
-        last_kept.map_or(segment.base_offset(), |last| last.next_offset()),
-    ))
+/// Whether `flaw`, which begins with `fault`, stays in a log that is truncated to `offset`. One that reaches beyond the
+/// offset goes if its batches have their checksums, since those that are to be removed could pass for sound afterwards.
+fn stays(flaw: &Flaw, fault: &Fault, offset: i64) -> bool {
+    flaw.hides_records()
+        && flaw.offsets.start < offset
+        && (flaw.offsets.end <= offset || matches!(fault, Fault::Batch(_)))
 }

@@ -95,41 +95,36 @@ impl Log {
         }
     }
 
-    /// Builds the transaction indexes of the adjacent segments `rebuilt` again from the batches. The caller holds the
-    /// rewriting lock, and the writer lock if one of them is the active one.
-    pub(super) fn rebuild_txn_indexes(&self, rebuilt: &[Arc<Segment>]) -> Result<(), StorageError> {
-        let Some((first, last)) = rebuilt.first().zip(rebuilt.last()) else {
-            return Ok(());
-        };
+    /// Builds the transaction index of `segment` again from the batches. The caller holds the rewriting lock, and the
+    /// writer lock if it is the active one.
+    pub(super) fn rebuild_txn_index(&self, segment: &Arc<Segment>) -> Result<(), StorageError> {
         let (segments, dir) = (self.segments.load(), self.dir());
-        let up_to_last = &segments.as_slice()[..=segments.index_for(last.base_offset())];
-        let replay = Replay::to_the_end(&dir, first.base_offset());
-        let failed = |error| StorageError::io("rebuild a transaction index in", &dir, error);
-        let drafts = rebuilt.iter().map(|segment| segment.txn_index.draft());
-        let drafts: Vec<_> = drafts.collect::<Result<_, _>>().map_err(failed)?;
+        let up_to_it = &segments.as_slice()[..=segments.index_for(segment.base_offset())];
+        let replay = Replay {
+            epoch_at: &|offset| self.epoch_to_check(offset),
+            ..Replay::to_the_end(&dir, segment.base_offset())
+        };
+        let failed = |error| StorageError::io("rebuild", segment.txn_index.path(), error);
+        let draft = segment.txn_index.draft().map_err(failed)?;
         let mut written = Ok(());
-        let is_complete = Self::rebuild_producers(
+        let skipped = Self::rebuild_producers(
             &mut ProducerStateManager::new(self.topic_partition.clone()),
-            &SegmentList::new(up_to_last.to_vec()),
+            &SegmentList::new(up_to_it.to_vec()),
             &replay,
             |holder, txn| {
-                if txn.is_aborted
-                    && written.is_ok()
-                    && let Ok(at) =
-                        rebuilt.binary_search_by_key(&holder.base_offset(), |it| it.base_offset())
-                {
-                    written = drafts[at].append_buffered(aborted(txn));
+                if txn.is_aborted && written.is_ok() && Arc::ptr_eq(holder, segment) {
+                    written = draft.append_buffered(aborted(txn));
                 }
             },
         )?;
-        if !is_complete {
+        if !skipped.is_empty() {
+            if !self.damage.is_any() {
+                self.list_recovered_damage()?;
+            }
             let reason = "the index is damaged, and so are batches that it is built from";
-            return Err(StorageError::corrupt(first.txn_index.path(), reason));
+            return Err(StorageError::corrupt(segment.txn_index.path(), reason));
         }
-        written.map_err(failed)?;
-        for (segment, draft) in rebuilt.iter().zip(&drafts) {
-            segment.txn_index.replace_by(draft).map_err(failed)?;
-        }
+        (written.and_then(|()| segment.txn_index.replace_by(&draft))).map_err(failed)?;
         self.sync_dir()
     }
 }

@@ -7,6 +7,7 @@
 //! The file `whole-from` has the offset. It is on disk before the log lacks a record because of one at or beyond it. A
 //! log that is opened without the file may have been compacted up to its end.
 
+use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use super::Log;
@@ -19,6 +20,12 @@ impl Log {
     /// from. Beyond the log end while this log is an unfinished copy.
     pub fn whole_from(&self) -> i64 {
         self.whole_from.load(Ordering::SeqCst)
+    }
+
+    /// Whether compaction may have removed records, here or in a log that this one was copied from, whatever
+    /// `cleanup.policy` is now.
+    pub fn was_compacted(&self) -> bool {
+        self.is_compacted() || self.has_whole_from_file.load(Ordering::SeqCst)
     }
 
     /// Durably raises [`Log::whole_from`], before records are copied from a log that has this `offset`.
@@ -36,6 +43,7 @@ impl Log {
         if offset > self.whole_from() {
             write_sealed(&self.location().dir, WHOLE_FROM, &offset.to_string())?;
             self.whole_from.store(offset, Ordering::SeqCst);
+            self.has_whole_from_file.store(true, Ordering::SeqCst);
         }
         Ok(())
     }
@@ -50,16 +58,18 @@ impl Log {
         }
     }
 
-    /// Reads the file while the log is opened, after its outdated log was found.
-    pub(super) fn load_whole_from(&self, listing: &Listing) -> Result<(), StorageError> {
-        let found = if listing.has_whole_from {
-            read_sealed(&self.dir().join(WHOLE_FROM), |line| line.parse().ok())?
-        } else {
-            None
-        };
+    /// Takes what the file has `stored`, while the log is opened and after its outdated log was found.
+    pub(super) fn set_whole_from(&self, stored: Option<i64>) {
         let assumed = (self.outdated_log()).map_or(self.log_end_offset(), |old| old.needed_below);
         self.whole_from
-            .store(found.unwrap_or(assumed), Ordering::SeqCst);
-        Ok(())
+            .store(stored.unwrap_or(assumed), Ordering::SeqCst);
     }
+}
+
+/// The offset in the file of `dir`; `None` if that is absent or damaged.
+pub(super) fn read_whole_from(dir: &Path, listing: &Listing) -> Result<Option<i64>, StorageError> {
+    if !listing.has_whole_from {
+        return Ok(None);
+    }
+    read_sealed(&dir.join(WHOLE_FROM), |line| line.parse().ok())
 }

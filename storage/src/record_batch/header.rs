@@ -271,14 +271,6 @@ pub(crate) fn decrement_sequence(sequence: i32, by: i32) -> i32 {
     }
 }
 
-/// Whether the damaged `batch` with `header` was part of a transaction. The flag itself may be the damage.
-pub(crate) fn was_transactional(batch: &[u8], header: &BatchHeader) -> bool {
-    let mut flipped = batch.to_vec();
-    flipped[ATTRIBUTES_AT..][..2]
-        .copy_from_slice(&(header.attributes ^ TRANSACTIONAL_FLAG).to_be_bytes());
-    header.is_transactional() != verify_crc(&flipped).is_ok()
-}
-
 /// Checks the checksum of one whole batch: a single pass over the bytes.
 ///
 /// # Errors

@@ -40,7 +40,6 @@ pub use control::{ControlRecord, EndTransactionMarker};
 pub use cost::{Effort, inflating_cost};
 pub use error::BatchError;
 pub(crate) use header::NO_PRODUCER_EPOCH;
-pub(crate) use header::was_transactional;
 pub use header::{
     BATCH_HEADER_BYTES, BatchHeader, NO_SEQUENCE, NO_TIMESTAMP, TimestampType, increment_sequence,
     verify_crc,

@@ -1,10 +1,7 @@
 //! A segment's largest timestamp, which retention and lookups by time depend on.
 
-use std::sync::atomic::Ordering;
-
 use crate::errors::{ReadError, StorageError};
 use crate::index::{OffsetEntry, TimeEntry};
-use crate::record_batch::verify_crc;
 
 use super::Segment;
 
@@ -39,13 +36,8 @@ impl Segment {
     fn read_max_timestamp(&self, size: u32) -> Result<Option<TimeEntry>, StorageError> {
         let max = match self.time_index.last() {
             Ok(Some(entry)) if !self.is_entry_of_batch(&entry, size)? => {
-                if self.is_batch_corrupt(entry.offset, size)? {
-                    let (segment, offset) = (self.path(), entry.offset);
-                    tracing::warn!(segment = %segment.display(), offset, "a record batch failed its CRC checksum");
-                    // The index stays: built again from the headers, it would lose the only true timestamp.
-                    self.has_damage.store(true, Ordering::Relaxed);
-                    return Ok(Some(entry));
-                }
+                // Either may be wrong, and only a check of the batches can tell.
+                self.set_has_damage(true);
                 self.note_damage("the last time index entry does not match any batch");
                 self.scan_max_timestamp(size)?
             }
@@ -62,18 +54,6 @@ impl Segment {
             }
         };
         Ok(max)
-    }
-
-    /// Whether the batch with `offset` fails its checksum, so that its header is no evidence against an index.
-    fn is_batch_corrupt(&self, offset: i64, size: u32) -> Result<bool, StorageError> {
-        match self.find(offset, size) {
-            Ok(Some(found)) => {
-                let batch = self.slice(found.position, found.end_position().min(size))?;
-                Ok(verify_crc(&batch).is_err())
-            }
-            Err(ReadError::Storage(error)) => Err(error),
-            Ok(None) | Err(_) => Ok(false),
-        }
     }
 
     /// Whether the batches show that `max` is not the largest timestamp before the batch of `until`. An index that was

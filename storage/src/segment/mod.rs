@@ -232,7 +232,7 @@ impl Segment {
         let written = (self.log).write_at(position.into(), &mut [IoSlice::new(batches)]);
         // Indexes that were built around the damage lack its timestamps.
         if self.has_damage() {
-            self.needs_repair.store(true, Ordering::Relaxed);
+            self.rebuild_indexes_later();
         }
         written.map_err(|error| StorageError::io("repair", self.path(), error))
     }
@@ -356,6 +356,11 @@ impl Segment {
                 "index does not fit its log, so the index will be rebuilt"
             );
         }
+    }
+
+    /// Has the next sweep rebuild the sparse indexes.
+    pub(crate) fn rebuild_indexes_later(&self) {
+        self.needs_repair.store(true, Ordering::Relaxed);
     }
 
     /// Records an index's read error as damage, unless the process merely lacks descriptors or memory.

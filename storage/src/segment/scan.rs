@@ -7,7 +7,7 @@ use crate::index::{OffsetEntry, TimeEntry};
 use crate::mapped_file::{FileMap, will_need};
 use crate::record_batch::{BatchHeader, Batches, verify_crc};
 
-use super::check::{CheckedBatches, Expected};
+use super::check::{CheckedBatches, Expected, Fault, Flaw};
 use super::{IndexBuilder, Segment};
 
 /// A walk that has not found its batch in this many bytes has no index entry to go by: from there on the file is read
@@ -379,19 +379,47 @@ impl Segment {
             match batch {
                 Ok(batch) => visit(batch.position, &batch.header, batches.bytes_of(&batch)),
                 Err(fault) => {
-                    self.check_readable()?;
-                    let positions = batches.pass(&fault).positions;
-                    tracing::warn!(
-                        segment = %self.path().display(), ?positions, damage = %fault,
-                        "skipping damaged bytes; they stay in the segment"
-                    );
-                    self.set_has_damage(true);
+                    self.skip_fault(&mut batches, &fault)?;
                     is_complete = false;
                 }
             }
         }
         self.check_readable()?;
         Ok(is_complete)
+    }
+
+    /// Calls `walk` with the batches from one before `offset` on, which it is expected to read to the end.
+    pub(crate) fn scan_checked<T, E: From<StorageError>>(
+        &self,
+        offset: i64,
+        expected: Expected<'_>,
+        walk: impl FnOnce(&mut CheckedBatches<'_>) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let size = self.size();
+        if size == 0 {
+            return walk(&mut CheckedBatches::new(&[], self.base_offset, 0, expected));
+        }
+        let start = self.indexed_position(offset.saturating_sub(1), size);
+        let map = self.map_for_scan(start, size, true)?;
+        let result = walk(&mut self.checked_from(&map, size, offset, expected));
+        self.check_readable()?;
+        result
+    }
+
+    /// Lets `batches` of this segment pass `fault`, for a walk that goes on behind damage.
+    pub(crate) fn skip_fault(
+        &self,
+        batches: &mut CheckedBatches<'_>,
+        fault: &Fault,
+    ) -> Result<Flaw, StorageError> {
+        let flaw = batches.pass(fault);
+        self.check_readable()?;
+        tracing::warn!(
+            segment = %self.path().display(), positions = ?flaw.positions, damage = %fault,
+            "skipping damaged bytes; they stay in the segment"
+        );
+        self.set_has_damage(true);
+        Ok(flaw)
     }
 
     /// Whether the batch that a time index entry names has the entry's timestamp.

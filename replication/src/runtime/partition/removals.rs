@@ -39,10 +39,10 @@ impl Preparation {
 
 impl Partition {
     /// Calls `read`, which reads records for a follower. Also returns what that follower has to be told with them,
-    /// unless the log is not compacted and lacks nothing.
+    /// unless the log was never compacted and lacks nothing.
     pub(super) fn with_removals<T>(&self, read: impl FnOnce() -> T) -> (T, Option<LeaderRemovals>) {
         let (log, before) = (&self.log, self.log.removals());
-        let clean_below = (log.is_compacted() || before.below > 0).then(|| log.clean_below());
+        let clean_below = (log.was_compacted() || before.below > 0).then(|| log.clean_below());
         let result = read();
         let after = log.removals();
         let told = (clean_below.is_some() || after.below > 0).then(|| LeaderRemovals {

@@ -188,11 +188,13 @@ impl Log {
             log_end_offset: end_offset,
             high_watermark: end_offset,
             now_ms,
+            epoch_at: &|offset| epochs.epoch_to_check(offset),
             // The next retention check forgets expired producers.
         };
         let mut writer = self.writer.lock();
         load_evicted_files(&mut writer.producers, &mut replay, &segments)?;
-        recover_producers(&mut writer.producers, &segments, listing, replay, None)?;
+        let undecided = recover_producers(&mut writer.producers, &segments, listing, replay, None)?;
+        self.undecided.store(undecided.map(Arc::new));
         writer.index_builder = tail.index_builder;
         *self.epochs.write() = epochs;
         self.log_end_offset.store(end_offset, Ordering::Release);

@@ -82,12 +82,11 @@ fn damage_right_where_the_walk_begins_does_not_give_offsets_away_twice() {
     let last_byte = damaged.len() - 1;
     damaged[last_byte] ^= 0x10;
     std::fs::write(&path, &damaged).expect("written");
-    // The recovery point lies in the last batch, so that the walk begins with it.
-    let log = fixture.open_after_crash(35);
-    assert_eq!(log.log_end_offset(), 33);
-    assert_eq!(read_all(&log, 0), numbers(33));
-    let next = append(&log, &batch(33, 1)).expect("appended");
-    assert_eq!(next.base_offset, 33);
+    // The walk begins with the last batch before the recovery point.
+    let log = fixture.open_after_crash(36);
+    assert_eq!(log.damage().remove(0).offsets, 33..36);
+    let next = append(&log, &batch(36, 1)).expect("appended");
+    assert_eq!(next.base_offset, 36);
 }
 
 #[test]
@@ -481,5 +480,5 @@ fn damage_below_the_recovery_point_hides_no_later_producer_and_no_abort() {
     std::fs::write(path, bytes).expect("written");
     let log = fixture.open_after_crash(6);
     assert_eq!(log.active_producers().len(), 3);
-    assert_eq!(log.aborted_transactions(0, 6).expect("readable").len(), 3);
+    assert_eq!(log.aborted_transactions(1, 6).expect("readable").len(), 3);
 }

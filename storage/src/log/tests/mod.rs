@@ -33,6 +33,7 @@ mod shortening;
 mod slow_disk;
 mod stale_gaps;
 mod state_files;
+mod suspects;
 mod synced_names;
 mod together;
 mod transactions;

@@ -83,9 +83,8 @@ fn sound_bytes(log: &Log) -> Vec<u8> {
     let (mut all, mut offset, end) = (Vec::new(), log.log_start_offset(), log.log_end_offset());
     while offset < end {
         let Ok(read) = log.read(offset, 1 << 20, end, true) else {
-            // Recovery does not know the leader epochs.
-            let damage = log.damage().pop().expect("listed");
-            assert!(damage.reason.contains("leader epoch"), "{damage}");
+            let mut damage = log.damage().into_iter();
+            let damage = damage.find(|it| it.offsets.end > offset).expect("listed");
             offset = damage.offsets.end;
             continue;
         };

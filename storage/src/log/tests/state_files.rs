@@ -8,6 +8,7 @@ use crate::log::gaps::Gaps;
 use crate::log::holes::remember_holes;
 use crate::log::listing::{GAPS, HOLES, Listing, OUTDATED_LOG, REMOVALS, WHOLE_FROM};
 use crate::log::outdated::OutdatedLog;
+use crate::log::whole_from::read_whole_from;
 
 fn compacted_log() -> (Fixture, Log) {
     let fixture = Fixture::new(compacted());
@@ -60,7 +61,7 @@ fn the_offset_from_which_a_copy_is_whole() {
     log.raise_whole_from(77).expect("raised");
     let listing = Listing::of(&fixture.dir()).expect("listed");
     assert_no_flip_is_believed(&fixture.dir().join(WHOLE_FROM), || {
-        log.load_whole_from(&listing).expect("read");
+        log.set_whole_from(read_whole_from(&log.dir(), &listing).expect("read"));
         log.whole_from()
     });
 }

@@ -4,6 +4,7 @@ mod lost_index;
 mod lost_markers;
 mod many_aborts;
 mod reading;
+mod undecided;
 mod verifying;
 
 use super::*;

@@ -55,6 +55,7 @@ impl Run {
                 log_end_offset: self.log.log_end_offset(),
                 high_watermark: 0,
                 now_ms: self.now_ms,
+                epoch_at: &|_| None,
             };
             let mut producers = new();
             Log::rebuild_producers(&mut producers, &segments, &replay, |_, _| {}).expect("read");

@@ -1,6 +1,7 @@
 //! A transaction index of several blocks, with one transaction that spans all others.
 
 use super::*;
+use crate::log::aborts::find_aborted;
 use crate::segment::file_name;
 
 const ABORTS: i64 = 2100;
@@ -26,7 +27,7 @@ fn filled() -> (Fixture, Log) {
 }
 
 fn first_offsets(log: &Log, from: i64, to: i64) -> Vec<i64> {
-    let aborted = log.aborted_transactions(from, to).expect("read");
+    let (aborted, _) = find_aborted(&log.segments.load(), from..to, usize::MAX).expect("read");
     aborted.iter().map(|txn| txn.first_offset).collect()
 }
 

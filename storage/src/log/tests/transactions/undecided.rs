@@ -1,0 +1,99 @@
+//! A garbled marker that a replay has to skip: readers of committed records are refused, and never misled.
+
+use super::*;
+use crate::errors::ReadError;
+use crate::log::Likeness;
+
+/// What becomes of the transaction index in the crash.
+#[derive(Clone, Copy, PartialEq)]
+enum Index {
+    Kept,
+    Lost,
+}
+
+/// A log that has crashed, and its marker at offset 3, which is garbled there. Offset 0 is committed, 2 has the `first`
+/// outcome, and 4 the `second`.
+fn garbled(first: bool, second: bool, index: Index) -> (Fixture, Log, Bytes) {
+    let fixture = Fixture::new(LogConfig::default());
+    let log = fixture.open();
+    for (sequence, outcome) in (0..).zip([COMMIT, first, second]) {
+        write(&log, (7, 0), sequence, 0, TxnCheck::None).unwrap();
+        end(&log, (7, 0), outcome, 1).unwrap();
+    }
+    let marker = log.read(3, 1, 6, true).unwrap();
+    let (position, marker) = (marker.position, Bytes::copy_from_slice(&marker.records));
+    log.flush().unwrap();
+    drop(log);
+    for at in [65, 69, 75] {
+        flip(&files(&fixture.dir(), ".log")[0], position as usize + at);
+    }
+    let lost = files(&fixture.dir(), ".txnindex").into_iter();
+    for path in lost.filter(|_| index == Index::Lost) {
+        std::fs::remove_file(path).unwrap();
+    }
+    let log = fixture.open_after_crash(if index == Index::Kept { 6 } else { 0 });
+    log.set_high_watermark(6);
+    (fixture, log, marker)
+}
+
+fn aborted(log: &Log, from: i64, to: i64) -> Vec<(i64, i64)> {
+    let all = log.aborted_transactions(from, to).unwrap().into_iter();
+    all.map(|it| (it.first_offset, it.last_offset)).collect()
+}
+
+#[test]
+fn without_its_index_a_transaction_is_withheld_until_its_marker_is_repaired() {
+    for (first, second, right) in [
+        (ABORT, COMMIT, vec![(2, 3)]),
+        (COMMIT, ABORT, vec![(4, 5)]),
+        (ABORT, ABORT, vec![(2, 3), (4, 5)]),
+    ] {
+        let (fixture, mut log, marker) = garbled(first, second, Index::Lost);
+        for _restart in 0..2 {
+            assert_eq!(
+                (log.log_end_offset(), log.decided_until(0).unwrap()),
+                (6, 2)
+            );
+            let refused = log.aborted_transactions(0, 3);
+            assert!(matches!(refused, Err(ReadError::CorruptMessage(_))));
+            assert_eq!(aborted(&log, 4, 6).len(), usize::from(second == ABORT));
+            log.close().unwrap();
+            log = fixture.open_with(true, 6);
+        }
+        assert!((log.repair(&(3..4), &marker, Likeness::Uncompacted, NOW_MS)).unwrap());
+        assert_eq!(aborted(&log, 0, 6), right);
+        assert!(files(&fixture.dir(), "undecided").is_empty());
+    }
+}
+
+#[test]
+fn an_index_that_has_every_abort_decides() {
+    for (first, second, right) in [(ABORT, COMMIT, vec![(2, 3)]), (COMMIT, ABORT, vec![])] {
+        let (_fixture, log, _) = garbled(first, second, Index::Kept);
+        assert_eq!(aborted(&log, 0, 3), right);
+        assert_eq!(log.last_stable_offset(), 6);
+    }
+}
+
+#[test]
+fn a_garbled_marker_is_given_up_as_a_commit_only_if_the_index_is_whole() {
+    for (first, second, index, right) in [
+        (ABORT, COMMIT, Index::Lost, vec![(2, 3)]),
+        (ABORT, COMMIT, Index::Kept, vec![(2, 3)]),
+        (COMMIT, ABORT, Index::Kept, vec![(4, 5)]),
+    ] {
+        let (fixture, log, _) = garbled(first, second, index);
+        log.close().unwrap();
+        let log = fixture.open_with(true, 6);
+        assert!(log.give_up(&(3..4), NOW_MS).unwrap());
+        assert_eq!(aborted(&log, 0, 6), right);
+    }
+}
+
+#[test]
+fn a_truncation_of_the_damage_opens_the_transaction_again() {
+    let (fixture, log, _) = garbled(ABORT, COMMIT, Index::Lost);
+    log.truncate_to(3).unwrap();
+    assert_eq!((aborted(&log, 0, 3), log.last_stable_offset()), (vec![], 2));
+    assert!(files(&fixture.dir(), "undecided").is_empty());
+}

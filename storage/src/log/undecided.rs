@@ -1,0 +1,231 @@
+//! Transactions whose outcome damage may hide.
+//!
+//! A replay that has to skip damage cannot know which transactions ended there, and takes the producer's next marker for
+//! their end. Readers of committed records would get aborted ones that way, or miss committed ones. So they are refused
+//! from the first offset of such a transaction to the end of the damage. What lies behind is decided by later markers.
+//!
+//! The transaction index narrows that down where it is known to have every abort.
+//!
+//! While any of this holds, the file `undecided` has the first damaged offset and the offset below which the aborts are
+//! known. It makes each start replay from there, since the indexes that were built around the damage look sound.
+//!
+//! For example, a producer writes offsets 0 to 4, aborts at 5, writes 6 and commits at 7. A power cut takes the index,
+//! and the batch at 5 is garbled. The replay sees one transaction from 0 to 7, so the offsets 0 to 5 are undecided.
+
+use std::ops::Range;
+use std::path::Path;
+
+use super::Log;
+use super::aborts::find_aborted;
+use super::listing::{UNDECIDED, remove};
+use crate::checkpoint::{read_sealed, write_sealed};
+use crate::errors::{ReadError, StorageError};
+use crate::producer_state::{CompletedTxn, ProducerStateManager};
+use crate::segment::check::{Flaw, Shape};
+use crate::segment::list::SegmentList;
+
+/// The size of a batch with a transaction marker.
+pub(super) const MARKER_BYTES: usize = 78;
+
+/// Bytes that a replay could not read.
+#[derive(Debug)]
+pub(super) struct Skipped {
+    pub(super) offsets: Range<i64>,
+    /// Otherwise the file was cut short, which leaves a [hole](super::holes).
+    is_damage: bool,
+    /// The transactions whose markers may be there.
+    pub(super) open: Vec<OpenTxn>,
+}
+
+/// A transaction that is open where damage begins.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct OpenTxn {
+    pub(super) producer_id: i64,
+    pub(super) first_offset: i64,
+    pub(super) end: TxnEnd,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum TxnEnd {
+    /// The transaction index has its abort in the damage.
+    AbortedInside,
+    /// The producer's first marker behind the damage.
+    NextMarker {
+        offset: i64,
+        is_aborted: bool,
+    },
+    NotSeen,
+}
+
+impl Skipped {
+    /// Notes that the replay into `producers` passes `flaw`, and ends the transactions that the index shows to be
+    /// aborted there.
+    pub(super) fn at(
+        flaw: &Flaw,
+        producers: &mut ProducerStateManager,
+        segments: &SegmentList,
+    ) -> Result<Self, StorageError> {
+        let (offsets, is_damage) = (flaw.offsets.clone(), flaw.hides_records());
+        let is_data = flaw.shape == Shape::OneBatch && flaw.positions.len() != MARKER_BYTES;
+        let mut open = Vec::new();
+        if is_damage && !is_data {
+            let aborted = match find_aborted(segments, offsets.clone(), usize::MAX) {
+                Err(StorageError::Corrupt { .. }) => Vec::new(),
+                found => found?.0,
+            };
+            for (producer_id, entry) in producers.entries() {
+                let is_aborted = aborted.iter().any(|it| {
+                    it.producer_id == producer_id
+                        && it.first_offset < offsets.start
+                        && offsets.contains(&it.last_offset)
+                });
+                open.extend(entry.current_txn_first_offset.map(|first_offset| OpenTxn {
+                    producer_id,
+                    first_offset,
+                    end: if is_aborted {
+                        TxnEnd::AbortedInside
+                    } else {
+                        TxnEnd::NotSeen
+                    },
+                }));
+            }
+            // A single marker ends a single transaction.
+            if flaw.shape == Shape::OneBatch
+                && aborted.iter().any(|it| offsets.contains(&it.last_offset))
+            {
+                open.retain(|it| it.end == TxnEnd::AbortedInside);
+            }
+        }
+        for txn in open.iter().filter(|it| it.end == TxnEnd::AbortedInside) {
+            producers.forget_transaction(txn.producer_id);
+        }
+        Ok(Self {
+            offsets,
+            is_damage,
+            open,
+        })
+    }
+
+    /// Takes note of a transaction that ends behind the damage.
+    pub(super) fn on_completed(&mut self, txn: &CompletedTxn) {
+        let is_it =
+            |it: &&mut OpenTxn| it.producer_id == txn.producer_id && it.end == TxnEnd::NotSeen;
+        if let Some(open) = self.open.iter_mut().find(is_it) {
+            open.end = TxnEnd::NextMarker {
+                offset: txn.last_offset,
+                is_aborted: txn.is_aborted,
+            };
+        }
+    }
+
+    /// The offsets at which a reader of committed records could be misled, if the transaction indexes have every abort
+    /// below `aborts_known_below`.
+    fn undecided(&self, aborts_known_below: i64) -> Range<i64> {
+        let is_decided = |txn: &&OpenTxn| match txn.end {
+            TxnEnd::AbortedInside => true,
+            TxnEnd::NextMarker { offset, is_aborted } => {
+                offset < aborts_known_below
+                    || (!is_aborted && self.offsets.end <= aborts_known_below)
+            }
+            TxnEnd::NotSeen => false,
+        };
+        let undecided = self.open.iter().filter(|txn| !is_decided(txn));
+        let first_offset = undecided.map(|txn| txn.first_offset).min();
+        first_offset.unwrap_or(self.offsets.start)..self.offsets.end
+    }
+}
+
+/// What the file says.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct ReplayDue {
+    /// The first damaged offset.
+    pub(super) offset: i64,
+    /// The transaction indexes have every abort below this offset, with the right first offset.
+    pub(super) aborts_known_below: i64,
+}
+
+impl ReplayDue {
+    /// Reads the file in `dir`. If it is damaged, nothing is known.
+    pub(super) fn read(dir: &Path) -> Result<Self, StorageError> {
+        let parse = |line: &str| {
+            let (offset, aborts_known_below) = line.split_once(' ')?;
+            Some(Self {
+                offset: offset.parse().ok()?,
+                aborts_known_below: aborts_known_below.parse().ok()?,
+            })
+        };
+        Ok(read_sealed(&dir.join(UNDECIDED), parse)?.unwrap_or_default())
+    }
+}
+
+/// What the last replay of a log has left open.
+#[derive(Debug)]
+pub(super) struct Undecided {
+    pub(super) due: ReplayDue,
+    ranges: Vec<Range<i64>>,
+}
+
+impl Undecided {
+    /// `None` if a replay has `skipped` no damage.
+    pub(super) fn after(skipped: &[Skipped], aborts_known_below: i64) -> Option<Self> {
+        let damage = || skipped.iter().filter(|it| it.is_damage);
+        Some(Self {
+            due: ReplayDue {
+                offset: damage().next()?.offsets.start,
+                aborts_known_below,
+            },
+            ranges: Vec::from_iter(damage().map(|it| it.undecided(aborts_known_below))),
+        })
+    }
+
+    /// Durably writes the file into `dir`. That must come before any index that is built around the damage.
+    pub(super) fn write(&self, dir: &Path) -> Result<(), StorageError> {
+        let text = format!("{} {}", self.due.offset, self.due.aborts_known_below);
+        write_sealed(dir, UNDECIDED, &text)
+    }
+
+    /// Removes the file from `dir`. If a power cut brings it back, it only costs a replay.
+    pub(super) fn remove(dir: &Path) -> Result<(), StorageError> {
+        remove(&dir.join(UNDECIDED))
+    }
+}
+
+impl Log {
+    /// How far a reader of committed records may get from `offset`, before damage may hide the end of a transaction.
+    /// `i64::MAX` in a sound log.
+    ///
+    /// # Errors
+    /// [`ReadError::CorruptMessage`] if it may not read `offset` itself.
+    pub fn decided_until(&self, offset: i64) -> Result<i64, ReadError> {
+        let undecided = self.undecided.load();
+        let ranges = undecided.iter().flat_map(|it| &it.ranges);
+        match ranges
+            .filter(|it| it.end > offset)
+            .min_by_key(|it| it.start)
+        {
+            Some(range) if range.start <= offset => {
+                let mut damage = self.damage().into_iter();
+                let cause = damage.find(|it| it.offsets.end > offset);
+                Err(ReadError::CorruptMessage(format!(
+                    "the outcome of the transactions at offset {offset} is not known: {}",
+                    cause.map_or("a repair is under way".to_owned(), |it| it.to_string())
+                )))
+            }
+            range => Ok(range.map_or(i64::MAX, |it| it.start)),
+        }
+    }
+
+    /// Fails unless all `offsets` are [decided](Self::decided_until).
+    pub(super) fn check_decided(&self, offsets: Range<i64>) -> Result<(), ReadError> {
+        match self.decided_until(offsets.start)? {
+            until if until < offsets.end => self.decided_until(until).map(drop),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether the transaction indexes have every abort among `offsets`.
+    pub(super) fn knows_aborts_in(&self, offsets: &Range<i64>) -> bool {
+        let undecided = self.undecided.load();
+        (undecided.as_ref()).is_none_or(|it| offsets.end <= it.due.aborts_known_below)
+    }
+}

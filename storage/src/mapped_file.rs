@@ -9,11 +9,11 @@
 //!    [shortened](shorten).
 //!
 //! A disk that cannot be read, or another process that shortens the file, raises SIGBUS all the same;
-//! [`read_errors`] describes how that becomes an error.
+//! [`read_errors`] describes how that becomes damage or an error.
 //!
 //! File and map are opened when they are needed and closed when they have been idle, so that ten thousand
 //! partitions cost neither descriptors nor maps; [`unsynced`] has the exception, and [`open_files`] the
-//! limit. This is the only file of the crate with `unsafe` in it.
+//! limit. Only this file and [`bus_error`] have `unsafe` in them.
 //!
 //! Appends do not go through the map, because copying into a mapped file causes page faults, which contend for the
 //! process's single address-space lock. That costs a third of the throughput, with a p99 latency of tens of
@@ -29,6 +29,8 @@
 //! by a copy in memory beforehand, so its response is sent unchanged.
 #![allow(unsafe_code)]
 
+mod bad_blocks;
+mod bus_error;
 mod open_files;
 mod recall;
 mod retire;
@@ -42,15 +44,16 @@ use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
-use highwater_host::read_errors::{self, touch_pages};
+use highwater_host::read_errors::{self, FileMarks, touch_pages};
 use highwater_host::{fs, system};
 use memmap2::{Advice, MmapOptions};
 pub(crate) use open_files::check_spare_descriptors;
 use open_files::{Handles, with_room};
+use parking_lot::RwLock;
 pub(crate) use recall::recall_deleted;
 use retire::Retirement;
 use shorten::Loan;
@@ -71,8 +74,11 @@ pub(crate) struct MappedFile {
     name: Box<str>,
     open: Arc<Handles>,
     retirement: Retirement,
-    /// Set for good when published bytes could not be read. Shared with the maps, which may outlive this.
-    is_unreadable: Arc<AtomicBool>,
+    /// Shared with the maps, which may outlive this.
+    marks: Arc<FileMarks>,
+    /// Shared by writes and cuts, and exclusive while a [bad block](bad_blocks) is cleared.
+    changing: RwLock<()>,
+    sweeps_with_bad_blocks: AtomicU32,
     unsynced: Unsynced,
 }
 
@@ -84,7 +90,9 @@ impl MappedFile {
             name: name.into(),
             open: Arc::default(),
             retirement: Retirement::default(),
-            is_unreadable: Arc::default(),
+            marks: Arc::default(),
+            changing: RwLock::default(),
+            sweeps_with_bad_blocks: AtomicU32::new(0),
             unsynced: Unsynced::default(),
         }
     }
@@ -161,13 +169,39 @@ impl MappedFile {
     /// Writes all of `parts` at `position`. After an error some of it may be in the file.
     pub(crate) fn write_at(&self, position: u64, parts: &mut [IoSlice<'_>]) -> io::Result<()> {
         let file = self.file()?;
-        let written = write_all_vectored_at(&file, position, parts);
+        let written = self.write_all_at(&file, position, parts);
         self.note_written(file).and(written)
+    }
+
+    /// Writes all of `parts` at `position`, and continues after short or interrupted writes.
+    fn write_all_at(
+        &self,
+        file: &File,
+        mut position: u64,
+        mut parts: &mut [IoSlice<'_>],
+    ) -> io::Result<()> {
+        IoSlice::advance_slices(&mut parts, 0);
+        while !parts.is_empty() {
+            match self.change_at(file, position, || {
+                fs::write_vectored_at(file, parts, position)
+            }) {
+                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+                Ok(written) => {
+                    self.forget_filler(position as usize..position as usize + written);
+                    position += written as u64;
+                    IoSlice::advance_slices(&mut parts, written);
+                }
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// Sets the file's length: cuts off the bytes from `len` on, which must be unpublished, or extends it with zeros.
     pub(crate) fn set_len(&self, len: u64) -> io::Result<()> {
-        fs::set_len(&*self.file()?, len)
+        let file = self.file()?;
+        self.change_at(&file, len, || fs::set_len(&file, len))
     }
 
     /// Reserves blocks up to `len` without changing the file's length. A file system that cannot is no error.
@@ -219,18 +253,18 @@ impl MappedFile {
 
     /// Maps `len` bytes of `file` into memory. Fails if the file is retired, that is, marked as deleted or replaced.
     fn new_map(&self, file: &File, len: u64, advice: Advice) -> io::Result<Arc<FileMap>> {
-        let map = FileMap::new(file, self.path(), len, advice, &self.is_unreadable)?;
+        let map = FileMap::new(file, self.path(), len, advice, &self.marks)?;
         // Checked after the map is registered for `shorten`, whose caller retires the file first: either that sees the
         // map, or this check fails.
         self.retirement.check_path()?;
         Ok(Arc::new(map))
     }
 
-    /// Whether published bytes could not be read, so that a map has shown zeros in their place.
+    /// Whether the file has failed as a whole, so that a map may have shown zeros in its place.
     pub(crate) fn is_unreadable(&self) -> bool {
         // Orders the caller's earlier reads of the map before the load of the flag.
         std::sync::atomic::fence(Ordering::Acquire);
-        self.is_unreadable.load(Ordering::SeqCst)
+        self.marks.is_unreadable.load(Ordering::SeqCst)
     }
 
     /// Marks the file as unreadable if it is shorter than its `published` length. The rest of its last page reads as
@@ -244,7 +278,7 @@ impl MappedFile {
         let len = rustix::fs::seek(&*file, rustix::fs::SeekFrom::End(0))?;
         // A retired file may have been shortened for its successor.
         if len < published && !self.is_retired() {
-            self.is_unreadable.store(true, Ordering::SeqCst);
+            self.marks.is_unreadable.store(true, Ordering::SeqCst);
         }
         Ok(())
     }
@@ -274,27 +308,6 @@ impl MappedFile {
     pub(crate) fn close(&self) -> bool {
         self.open.close()
     }
-}
-
-/// Writes all of `parts` at `position`, and continues after short or interrupted writes.
-fn write_all_vectored_at(
-    file: &File,
-    mut position: u64,
-    mut parts: &mut [IoSlice<'_>],
-) -> io::Result<()> {
-    IoSlice::advance_slices(&mut parts, 0);
-    while !parts.is_empty() {
-        match fs::write_vectored_at(file, parts, position) {
-            Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-            Ok(written) => {
-                position += written as u64;
-                IoSlice::advance_slices(&mut parts, written);
-            }
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(())
 }
 
 /// Whether a map shows what is appended to its file later. POSIX leaves that open. Linux and macOS do, but qemu cuts a
@@ -335,13 +348,13 @@ impl fmt::Debug for FileMap {
 
 impl FileMap {
     /// Maps the first `len` bytes of `file`, which is at `path`, read-only, with `advice` for the kernel's read-ahead.
-    /// If a page cannot be read later, it shows zeros and `is_unreadable` is set, instead of SIGBUS ending the process.
+    /// If a page cannot be read later, it shows other bytes and `marks` are set, instead of SIGBUS ending the process.
     fn new(
         file: &File,
         path: PathBuf,
         len: u64,
         advice: Advice,
-        is_unreadable: &Arc<AtomicBool>,
+        marks: &Arc<FileMarks>,
     ) -> io::Result<Self> {
         let len = usize::try_from(len).map_err(|_| io::ErrorKind::FileTooLarge)?;
         if len == 0 {
@@ -350,11 +363,11 @@ impl FileMap {
         // SAFETY: a map is unsound when its bytes change or vanish under a reader. Readers only look at published
         // bytes, and those are never overwritten, and cut off only once the map shows a copy of them (rules 1
         // and 2 above). Other processes are kept out of the directory by its lock file. After a read error the bytes do
-        // change, once, to zeros: they stay mapped, and what was made of them is discarded.
+        // change, to filler or zeros: they stay mapped, and what was made of them fails a check or is discarded.
         let map = unsafe { MmapOptions::new().len(len).map(file)? };
         map.advise(advice)?;
-        install_sigbus_handler()?;
-        Ok(Self(Some(Loan::of(map, file, path, is_unreadable)?)))
+        bus_error::install_handler()?;
+        Ok(Self(Some(Loan::of(map, file, path.into(), marks)?)))
     }
 
     /// The whole mapped range. It may reach beyond the file's end, where it must not be touched.
@@ -388,7 +401,7 @@ fn replace_by_copy(pages: &[u8]) -> io::Result<()> {
     );
     use rustix::mm::{MapFlags, ProtFlags, mmap};
 
-    // After a read error the copy has the zeros that readers are warned of.
+    // After a read error the copy has the bytes that readers are warned of.
     will_need(pages);
     touch_pages(pages);
     let copy = system::file_in_memory(pages)?;
@@ -456,83 +469,27 @@ fn advise(bytes: &[u8], advice: rustix::mm::Advice) -> bool {
     bytes.is_empty() || unsafe { rustix::mm::madvise(start.cast_mut().cast(), len, advice).is_ok() }
 }
 
-/// Brings all pages of `bytes`, a part of a [`FileMap`], into the page cache; waits for the disk.
+/// Brings all pages of `bytes`, a part of a [`FileMap`], into the page cache; waits for the disk. Fails as
+/// [`populate`] does.
 pub(crate) fn prefault(bytes: &[u8]) -> io::Result<()> {
     // A reader's own page faults map cached pages for less than the system call does.
     if is_resident(bytes) {
-        return read_errors::check_intact(bytes);
+        return read_errors::check_mapped(bytes);
     }
     // All at once, not page by page.
     will_need(bytes);
     populate(bytes)
 }
 
-/// Brings all pages of `bytes`, a part of a memory map, into memory, and waits for the disk. Fails if one cannot be
-/// read. Unlike [`prefault`], it leaves read-ahead to the kernel.
+/// Brings all pages of `bytes`, a part of a memory map, into memory, and waits for the disk. A bad block is no
+/// error, but a file that has failed as a whole is. Unlike [`prefault`], it leaves read-ahead to the kernel.
 pub(crate) fn populate(bytes: &[u8]) -> io::Result<()> {
     if !system::populate_advice().is_some_and(|advice| advise(bytes, advice)) {
-        // No such advice (Linux before 5.14, or another system), or a read error, which touching the pages turns into
-        // the mark that is checked below.
+        // No such advice (Linux before 5.14, or another system), or a read error, which touching the pages passes
+        // to the signal handler.
         touch_pages(bytes);
     }
-    read_errors::check_intact(bytes)
-}
-
-/// What SIGBUS did before [`on_sigbus`] was installed, or why that could not be installed.
-static PREVIOUS_ACTION: OnceLock<Result<libc::sigaction, io::ErrorKind>> = OnceLock::new();
-
-/// Installs [`on_sigbus`] for the process, once, so that a mapped page that cannot be read becomes a read error and
-/// does not end the process.
-fn install_sigbus_handler() -> io::Result<()> {
-    let installed = PREVIOUS_ACTION.get_or_init(|| {
-        // SAFETY: all zeros is a valid `sigaction` with an empty mask, both pointers are to live values, and the
-        // handler has the signature that SA_SIGINFO asks for.
-        unsafe {
-            let mut action: libc::sigaction = std::mem::zeroed();
-            let mut previous = action;
-            action.sa_sigaction = on_sigbus as *const () as libc::sighandler_t;
-            action.sa_flags = libc::SA_SIGINFO;
-            match libc::sigaction(libc::SIGBUS, &action, &mut previous) {
-                0 => Ok(previous),
-                _ => Err(io::Error::last_os_error().kind()),
-            }
-        }
-    });
-    installed.map(drop).map_err(io::Error::from)
-}
-
-/// Replaces a [`FileMap`] that cannot be read by zeros, so that the access succeeds when it is repeated. Any other
-/// SIGBUS is not handled.
-extern "C" fn on_sigbus(signal: libc::c_int, info: *mut libc::siginfo_t, _: *mut libc::c_void) {
-    // SAFETY: with SA_SIGINFO the kernel passes a valid, initialised `siginfo_t`.
-    let (code, address) = unsafe { ((*info).si_code, (*info).si_addr()) };
-    // Raised by an access of this thread, rather than sent by a process at an arbitrary moment.
-    let is_access = system::is_access_fault(code);
-    if is_access && let Some(map) = read_errors::on_fault(address.addr()) {
-        let flags = rustix::mm::MapFlags::PRIVATE | rustix::mm::MapFlags::FIXED;
-        // SAFETY: the range is exactly one of our maps. The interrupted code borrows from it, so it is not unmapped
-        // meanwhile; it stays readable, and its owner unmaps it as before.
-        let replaced = unsafe {
-            rustix::mm::mmap_anonymous(
-                address.with_addr(map.start),
-                map.len(),
-                rustix::mm::ProtFlags::READ,
-                flags,
-            )
-        };
-        if replaced.is_ok() {
-            return;
-        }
-    }
-    // SAFETY: these calls are async-signal-safe, and the action is one that the kernel returned.
-    unsafe {
-        if is_access && let Some(Ok(previous)) = PREVIOUS_ACTION.get() {
-            libc::sigaction(signal, previous, std::ptr::null_mut());
-        } else {
-            libc::signal(signal, libc::SIG_DFL);
-            libc::raise(signal);
-        }
-    }
+    read_errors::check_mapped(bytes)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use highwater_host::fs;
+use highwater_host::salvage;
 use highwater_storage::StorageError;
 
 use crate::metadata::MetadataError;
@@ -15,7 +15,7 @@ pub(crate) fn read_text<T>(
     path: &Path,
     parse: impl FnOnce(&str) -> Result<T, String>,
 ) -> Result<Option<T>, MetadataError> {
-    let parsed = match fs::read(path) {
+    let parsed = match salvage::read(path) {
         Ok(bytes) => parse(&String::from_utf8_lossy(&bytes)),
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(StorageError::io("read", path, error).into()),

@@ -23,6 +23,7 @@ pub mod memory;
 pub mod net;
 pub mod random;
 pub mod read_errors;
+pub mod salvage;
 #[cfg(feature = "tokio")]
 pub mod signals;
 #[cfg(feature = "tokio")]

@@ -1,16 +1,22 @@
 //! Read errors under a map.
 //!
-//! An access to a page that cannot be read raises SIGBUS. The handler marks the map and its file, then replaces the map
-//! by zeros, and the interrupted code goes on. So whoever reads a map looks at the mark *afterwards*, and discards the
-//! result if it is set. Bytes sent to a socket cannot be discarded: [`write_intact`] looks at the mark before, and the
-//! handler waits for writes that are under way. Those get EFAULT from the kernel, never zeros.
+//! An access to a page that cannot be read raises SIGBUS, which would kill the process. The handler puts other bytes in
+//! its place, and the interrupted code goes on.
 //!
-//! Without the handler, one unreadable page would kill the process. With it, only the affected log goes offline.
+//! | cause | the map shows | what follows |
+//! |---|---|---|
+//! | a bad block | [filler](crate::salvage) in that page | A check finds damage there, which is repaired like any other. |
+//! | errors that spread, or a file that was shortened | zeros throughout | The file is marked, and its log goes offline. Whoever reads a map looks at the mark *afterwards*, and discards the result if it is set. |
+//!
+//! Neither may reach a client, also if the bytes were checked before they failed. So the handler first *withdraws* them.
+//! [`write_intact`] refuses withdrawn bytes, and the handler waits for writes that are under way. Those get EFAULT from
+//! the kernel, never other bytes.
 
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, IoSlice};
 use std::ops::Range;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
@@ -20,7 +26,8 @@ use std::time::{Duration, Instant};
 use rustix::io::Errno;
 
 use crate::disk_calls::{Call, DiskCalls};
-use crate::system::MIN_SENDFILE_BYTES;
+use crate::salvage::{MAX_UNREADABLE_BYTES, is_bad_block};
+use crate::system::{self, MIN_SENDFILE_BYTES};
 
 /// How long the handler waits for writes that are under way, which may hang on the same disk.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -28,11 +35,11 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// All maps, by start address. Addresses belong to the shards by turns, in stripes, and a map is in the shard of each of
 /// its stripes, so that threads which send different records rarely meet at a lock.
 ///
-/// The handler may take these locks: the standard library's mutex does not allocate, and no thread reads a map while it
-/// holds one.
+/// The handler may take these locks, and allocate: it interrupts only an access to a map, and no thread makes one while it
+/// holds such a lock or is in the allocator.
 static MAPS: [Shard; 16] = [const { Shard(Mutex::new(BTreeMap::new())) }; 16];
 const STRIPE_BYTES: usize = 1 << 20;
-/// How many of the maps have failed. While none has, checks take no lock.
+/// How many of the maps have withdrawn bytes. While none has, checks take no lock.
 static FAILED_MAPS: AtomicUsize = AtomicUsize::new(0);
 /// Writes under way, spread by thread so that they share no cache line.
 static WRITES: [WriteCount; 64] = [const { WriteCount(AtomicUsize::new(0)) }; 64];
@@ -43,18 +50,40 @@ struct Shard(Mutex<BTreeMap<usize, Arc<Mutex<Map>>>>);
 /// Device and inode, which a rename keeps.
 pub type FileId = (u64, u64);
 
+/// What the maps of a file have met. Neither mark is ever taken back.
+#[derive(Debug, Default)]
+pub struct FileMarks {
+    /// Some of its bytes were lost to a bad block.
+    pub has_bad_blocks: AtomicBool,
+    /// The file has failed as a whole, and a map may show zeros in its place.
+    pub is_unreadable: AtomicBool,
+}
+
 /// What is known of one registered memory map.
 struct Map {
     addresses: Range<usize>,
-    file_id: Option<FileId>,
-    has_failed: bool,
-    is_file_unreadable: Arc<AtomicBool>,
+    /// The file, and where it was when it was mapped.
+    file: Option<(FileId, Arc<Path>)>,
+    /// The addresses that may no longer show what was written there.
+    withdrawn: Vec<Range<usize>>,
+    marks: Arc<FileMarks>,
     source: Option<Arc<Source>>,
     /// Whether the map still shows nothing but its file.
     may_have_source: bool,
     calls: Option<Arc<DiskCalls>>,
     /// Its file is deleted, and a full disk gets the file's space only when the map is gone.
     is_recalled: bool,
+}
+
+impl Map {
+    fn withdraw(&mut self, addresses: Range<usize>) {
+        if self.withdrawn.is_empty() {
+            FAILED_MAPS.fetch_add(1, Ordering::SeqCst);
+        }
+        if !self.withdrawn.contains(&addresses) {
+            self.withdrawn.push(addresses);
+        }
+    }
 }
 
 /// The file from which `sendfile` may send a map's bytes. The reference is weak, so that it keeps no descriptor open.
@@ -107,14 +136,14 @@ fn with_map<T>(address: usize, visit: impl FnOnce(&mut Map) -> T) -> Option<T> {
     map.addresses.contains(&address).then(|| visit(&mut map))
 }
 
-/// Registers a new map with the SIGBUS handler, which sets `is_file_unreadable` after a read error in it.
-pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
+/// Registers a new map with the SIGBUS handler, which sets `marks` after a read error in it.
+pub fn register(map: &[u8], marks: &Arc<FileMarks>) {
     let start = map.as_ptr().addr();
     let known = Arc::new(Mutex::new(Map {
         addresses: start..start + map.len(),
-        file_id: None,
-        has_failed: false,
-        is_file_unreadable: Arc::clone(is_file_unreadable),
+        file: None,
+        withdrawn: Vec::new(),
+        marks: Arc::clone(marks),
         source: None,
         may_have_source: true,
         calls: None,
@@ -126,23 +155,37 @@ pub fn register(map: &[u8], is_file_unreadable: &Arc<AtomicBool>) {
 }
 
 /// Tells which file a newly registered map shows from the start.
-pub fn set_file(map: &[u8], id: FileId) {
+pub fn set_file(map: &[u8], id: FileId, path: Arc<Path>) {
     let start = map.as_ptr().addr();
-    with_map(start, |map| map.file_id = Some(id));
+    with_map(start, |map| map.file = Some((id, path)));
     crate::host::with(|host| host.on_new_map(id, start..start + map.len()));
 }
 
-/// Calls `visit` with the addresses of each map of a file, perhaps several times. The map stays during the call.
-#[cfg(feature = "testing")]
-pub(crate) fn for_each_map_of(id: FileId, visit: impl Fn(&Range<usize>)) {
+/// Calls `visit` with each map of a file, perhaps several times. The map stays during the call.
+fn visit_maps_of(id: FileId, visit: impl Fn(&mut Map)) {
     for Shard(maps) in &MAPS {
         for map in lock(maps).values() {
-            let map = lock(map);
-            if map.file_id == Some(id) {
-                visit(&map.addresses);
+            let mut map = lock(map);
+            if map.file.as_ref().is_some_and(|file| file.0 == id) {
+                visit(&mut map);
             }
         }
     }
+}
+
+/// As [`visit_maps_of`], with the addresses of the map.
+#[cfg(feature = "testing")]
+pub(crate) fn for_each_map_of(id: FileId, visit: impl Fn(&Range<usize>)) {
+    visit_maps_of(id, |map| visit(&map.addresses));
+}
+
+/// Keeps the `positions` in the present maps of a file from being sent, before filler is written there.
+pub(crate) fn withdraw(id: FileId, positions: Range<usize>) {
+    visit_maps_of(id, |map| {
+        let start = map.addresses.start;
+        map.withdraw(start + positions.start..start + positions.end);
+    });
+    wait_for_writes();
 }
 
 /// Lets sockets send parts of a registered map from `file`, which it shows from the start, while that is open.
@@ -215,7 +258,7 @@ pub(crate) fn source_of(bytes: &[u8]) -> Option<(Arc<File>, u64)> {
 /// Removes a map from the registry. Call it before the map is unmapped.
 pub fn unregister(map: &[u8]) {
     let start = map.as_ptr().addr();
-    let has_failed = with_map(start, |map| map.has_failed);
+    let has_failed = with_map(start, |map| !map.withdrawn.is_empty());
     for Shard(maps) in shards_of(map) {
         lock(maps).remove(&start);
     }
@@ -224,18 +267,67 @@ pub fn unregister(map: &[u8]) {
     }
 }
 
-/// Marks the map that holds `address`, if there is one, and returns its addresses once it may be replaced. Runs in the
-/// signal handler, so it neither allocates nor logs.
-pub fn on_fault(address: usize) -> Option<Range<usize>> {
-    let range = with_map(address, |map| {
-        map.is_file_unreadable.store(true, Ordering::SeqCst);
-        if !std::mem::replace(&mut map.has_failed, true) {
-            FAILED_MAPS.fetch_add(1, Ordering::SeqCst);
-        }
-        map.addresses.clone()
-    })?;
-    wait_for_writes();
-    Some(range)
+/// An access to a registered map that has raised SIGBUS. Its methods run in the signal handler, so they do not log.
+pub struct Fault {
+    /// The addresses of the map.
+    pub map: Range<usize>,
+    /// The addresses of the page.
+    pub page: Range<usize>,
+    file: Option<(FileId, Arc<Path>)>,
+    withdrawn_bytes: usize,
+}
+
+impl Fault {
+    /// `None` if no registered map holds `address`.
+    pub fn at(address: usize) -> Option<Self> {
+        let start = address - address % system::page_size();
+        with_map(address, |map| Self {
+            map: map.addresses.clone(),
+            page: start..start + system::page_size(),
+            file: map.file.clone(),
+            withdrawn_bytes: map.withdrawn.iter().map(Range::len).sum(),
+        })
+    }
+
+    /// Whether a bad block can explain the fault. If so, the page can be tried again [by itself](crate::salvage).
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "the signal may have interrupted a call of the host"
+    )]
+    pub fn isolate_page(&self) -> bool {
+        let Some((id, path)) = &self.file else {
+            return false;
+        };
+        let position = (self.page.start - self.map.start) as u64;
+        let is_in_file = match File::open(path).and_then(|file| Ok((file.metadata()?, file))) {
+            Ok((found, file)) if (found.dev(), found.ino()) == *id => {
+                system::isolate_page(&file, position);
+                position < found.len()
+            }
+            Err(error) if is_bad_block(&error) => false,
+            // The file has been renamed, or no descriptor is left.
+            _ => true,
+        };
+        is_in_file && self.withdrawn_bytes < MAX_UNREADABLE_BYTES
+    }
+
+    /// Returns when the page may be replaced by filler.
+    pub fn withdraw_page(&self) {
+        self.withdraw(&self.page, |marks| &marks.has_bad_blocks);
+    }
+
+    /// Returns when the map may be replaced by zeros.
+    pub fn withdraw_map(&self) {
+        self.withdraw(&self.map, |marks| &marks.is_unreadable);
+    }
+
+    fn withdraw(&self, addresses: &Range<usize>, mark: fn(&FileMarks) -> &AtomicBool) {
+        with_map(self.map.start, |map| {
+            mark(&map.marks).store(true, Ordering::SeqCst);
+            map.withdraw(addresses.clone());
+        });
+        wait_for_writes();
+    }
 }
 
 /// Waits for the calls of [`write_intact`] that are under way.
@@ -261,24 +353,39 @@ pub fn unreadable() -> io::Error {
 /// the log holds. Any other memory passes.
 ///
 /// # Errors
-/// After a read error of the segment, whose bytes are zeros from then on.
+/// After a read error among these bytes, which are filler or zeros from then on.
 pub fn check_intact(bytes: &[u8]) -> io::Result<()> {
+    let (start, end) = (bytes.as_ptr().addr(), bytes.as_ptr_range().end.addr());
+    check(bytes, |map| {
+        (map.withdrawn.iter()).any(|withdrawn| withdrawn.start < end && start < withdrawn.end)
+    })
+}
+
+/// As [`check_intact`], but filler passes: for a reader that checks the bytes, or copies them with their damage.
+///
+/// # Errors
+/// If the file has failed as a whole.
+pub fn check_mapped(bytes: &[u8]) -> io::Result<()> {
+    check(bytes, |map| map.marks.is_unreadable.load(Ordering::SeqCst))
+}
+
+fn check(bytes: &[u8], has_failed: impl FnOnce(&mut Map) -> bool) -> io::Result<()> {
     fence(Ordering::Acquire);
     if FAILED_MAPS.load(Ordering::SeqCst) == 0 || bytes.is_empty() {
         return Ok(());
     }
-    match with_map(bytes.as_ptr().addr(), |map| map.has_failed) {
+    match with_map(bytes.as_ptr().addr(), has_failed) {
         Some(true) => Err(unreadable()),
         Some(false) | None => Ok(()),
     }
 }
 
-/// Runs `write`, a non-blocking system call that sends `slices`, unless one of them is of a segment that had a read
-/// error. `write` must leave it to the kernel to read them.
+/// Runs `write`, a non-blocking system call that sends `slices`, unless one of them has had a read error.
+/// `write` must leave it to the kernel to read them.
 ///
 /// # Errors
-/// Those of [`check_intact`] and of `write`. If it is the kernel that cannot read a segment, the log goes offline at
-/// its next read of that segment or the next sweep.
+/// Those of [`check_intact`] and of `write`. If it is the kernel that cannot read a segment, the log notices that at
+/// its next read of these bytes.
 pub fn write_intact(
     slices: &[IoSlice<'_>],
     write: impl FnOnce() -> Poll<io::Result<usize>>,
@@ -300,7 +407,7 @@ pub fn write_intact(
 pub fn touch_pages(bytes: &[u8]) {
     for byte in bytes
         .iter()
-        .step_by(crate::system::page_size())
+        .step_by(system::page_size())
         .chain(bytes.last())
     {
         std::hint::black_box(*byte);

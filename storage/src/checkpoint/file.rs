@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use highwater_host::fs;
+use highwater_host::{fs, salvage};
 
 use crate::errors::StorageError;
 
@@ -59,9 +59,17 @@ pub(super) fn write_noting_rename(
     })
 }
 
-/// The file's text; None when there is none.
+/// The file's text; None when there is none. A block that cannot be read makes it corrupt.
 pub fn read_text(path: &Path) -> Result<Option<String>, StorageError> {
-    match fs::read_to_string(path) {
+    text_of(path, salvage::read_to_string(path))
+}
+
+/// Interprets the result of reading the text at `path`.
+pub(super) fn text_of(
+    path: &Path,
+    read: io::Result<String>,
+) -> Result<Option<String>, StorageError> {
+    match read {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) if error.kind() == io::ErrorKind::InvalidData => {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::file::{Durability, read_text, write_atomically};
+use super::file::{Durability, read_text, text_of, write_atomically};
 use crate::errors::StorageError;
 use crate::types::TopicId;
 
@@ -27,7 +27,8 @@ impl MetaProperties {
     /// [`StorageError::Corrupt`] when a field is missing or wrong, or the version is unknown.
     pub fn read(log_dir: &Path) -> Result<Option<Self>, StorageError> {
         let path = log_dir.join(META_PROPERTIES);
-        let Some(text) = read_text(&path)? else {
+        // A read error may be that of a dead disk, which the node can start without. Damage would keep it from starting.
+        let Some(text) = text_of(&path, highwater_host::fs::read_to_string(&path))? else {
             return Ok(None);
         };
         let bad = |name: &str| StorageError::corrupt(&path, format!("bad {name}"));

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 
-use highwater_host::fs;
+use highwater_host::{fs, salvage};
 use parking_lot::Mutex;
 
 pub(crate) use self::entries::Entries;
@@ -204,7 +204,7 @@ impl TransactionIndex {
         let mut previous_offset = self.base_offset - 1;
         for position in (0..len).step_by(BLOCK_ENTRIES * ENTRY_BYTES) {
             buffer.truncate(len - position);
-            fs::read_exact_at(&file, &mut buffer, position as u64)?;
+            salvage::read_exact_at(&file, &mut buffer, position as u64)?;
             let entries = read_transaction_index(&buffer)?;
             for entry in &entries {
                 if entry.last_offset <= previous_offset {

@@ -33,7 +33,7 @@ pub(super) fn read(log_dir: &Path) -> Result<Contents, StorageError> {
     let contents = Contents::of(&found);
     let mut lost = Vec::new();
     for (file, (id, bytes)) in files.iter().zip(&mut found) {
-        if file.is_unreadable() {
+        if file.has_bad_blocks() || file.is_unreadable() {
             let (copy, blocks) = read_by_blocks(&file.path(), bytes.len())?;
             *bytes = copy;
             lost.push((*id, blocks));

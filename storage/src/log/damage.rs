@@ -7,7 +7,7 @@ use std::io::{Seek, SeekFrom};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use highwater_host::fs;
+use highwater_host::{fs, salvage};
 
 use super::listing::remove;
 use super::old_format::refuse_old_format;
@@ -142,7 +142,7 @@ pub(super) fn keep_bytes(
     let copied = fs::open_with(&kept, options.create_new(true)).and_then(|file| {
         let mut from = fs::open(segment.path())?;
         from.seek(SeekFrom::Start(positions.start.into()))?;
-        fs::copy(&from, &file, positions.len() as u64)?;
+        salvage::copy(&from, &file, positions.len() as u64)?;
         fs::sync_data(&file)?;
         kept.parent().map_or(Ok(()), fs::sync_dir)
     });

@@ -309,6 +309,7 @@ impl Log {
     /// indexes, and closes the files that were not used since the last call.
     pub(crate) fn sweep(&self, now_ms: i64) -> Result<(), StorageError> {
         self.fail_if_unreadable();
+        self.sweep_bad_blocks();
         let written_back = self.sweep_writeback();
         if self.check_open().is_err() {
             self.close_idle_files();

@@ -14,7 +14,7 @@ use std::io::{self, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
-use highwater_host::fs;
+use highwater_host::{fs, salvage};
 
 use super::listing::{
     GAPS, OUTDATED_LOG, REMOVALS, RESTORED, UNDECIDED, WHOLE_FROM, is_temporary, remove,
@@ -360,7 +360,7 @@ fn copy_from_position(source: &Path, copy: &Path, position: u64) -> io::Result<O
     )?;
     from.seek(SeekFrom::Start(position))?;
     to.seek(SeekFrom::Start(position))?;
-    fs::copy(&from, &to, u64::MAX).map(|_| Some(to))
+    salvage::copy(&from, &to, u64::MAX).map(|_| Some(to))
 }
 
 /// Copies `source` to `copy` and syncs it, unless `source` still has the `known` length. Returns the length of the
@@ -375,7 +375,7 @@ fn copy_if_changed(source: &Path, copy: &Path, known: Option<u64>) -> io::Result
         return Ok(None);
     };
     let to = fs::create(copy)?;
-    let copied = fs::copy(&from, &to, len)?;
+    let copied = salvage::copy(&from, &to, len)?;
     fs::sync_data(&to)?;
     Ok(Some(copied))
 }

@@ -10,7 +10,7 @@ use std::io::{self, IoSlice};
 use std::path::Path;
 use std::sync::Arc;
 
-use highwater_host::fs;
+use highwater_host::salvage;
 
 use super::open::OpenLog;
 use crate::checkpoint::read_partition_metadata;
@@ -112,7 +112,7 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail], limit: i64) -> io::Result<
 /// The `len` bytes at `position`; `None` if the file ends before them.
 fn read_at(file: &File, position: u64, len: usize) -> io::Result<Option<Vec<u8>>> {
     let mut bytes = vec![0; len];
-    match fs::read_exact_at(file, &mut bytes, position) {
+    match salvage::read_exact_at(file, &mut bytes, position) {
         Ok(()) => Ok(Some(bytes)),
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
         Err(error) => Err(error),

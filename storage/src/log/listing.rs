@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use highwater_host::fs;
+use highwater_host::{fs, salvage};
 
 use super::old_format::refuse_old_format;
 use super::recovery_mark::RECOVERY_MARK;
@@ -310,7 +310,7 @@ fn verify_swap(path: &Path, base_offset: i64) -> Result<i64, StorageError> {
                 return Err(corrupt(BatchError::Truncated { needed, available }));
             }
             let mut bytes = vec![0; needed];
-            fs::read_exact_at(&file, &mut bytes, position).map_err(failed)?;
+            salvage::read_exact_at(&file, &mut bytes, position).map_err(failed)?;
             Ok(bytes)
         };
         let header = BatchHeader::parse(&read(BATCH_HEADER_BYTES)?).map_err(corrupt)?;

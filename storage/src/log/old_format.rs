@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use highwater_host::{fs, system};
+use highwater_host::{fs, salvage, system};
 
 use crate::errors::StorageError;
 
@@ -37,7 +37,7 @@ fn old_magic_at(path: &Path, position: u32) -> io::Result<Option<u8>> {
     // Linux would go on from this small read-ahead when the segment is scanned, at less than half the speed.
     system::disable_read_ahead(&file);
     let mut prefix = [0; PREFIX_BYTES];
-    fs::read_exact_at(&file, &mut prefix, position.into())?;
+    salvage::read_exact_at(&file, &mut prefix, position.into())?;
     let [.., l0, l1, l2, l3, c0, c1, c2, c3, magic] = prefix;
     let length = u32::from_be_bytes([l0, l1, l2, l3]);
     if magic > 1 || length < MIN_LENGTH {
@@ -51,7 +51,7 @@ fn old_magic_at(path: &Path, position: u32) -> io::Result<Option<u8>> {
     let mut buffer = [0; 8192];
     for at in (start..end).step_by(buffer.len()) {
         let len = buffer.len().min((end - at) as usize);
-        fs::read_exact_at(&file, &mut buffer[..len], at)?;
+        salvage::read_exact_at(&file, &mut buffer[..len], at)?;
         crc.update(&buffer[..len]);
     }
     Ok((crc.sum() == u32::from_be_bytes([c0, c1, c2, c3])).then_some(magic))

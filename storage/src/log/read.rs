@@ -20,7 +20,8 @@ use highwater_host::read_errors::check_intact;
 use super::checked_read::Wanted;
 use super::{Log, LogRead};
 use crate::errors::{ReadError, StorageError};
-use crate::record_batch::BatchHeader;
+use crate::mapped_file::prefault;
+use crate::record_batch::{BatchHeader, Batches, verify_crc};
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
 
@@ -34,7 +35,7 @@ impl Log {
     ///
     /// # Errors
     /// [`ReadError::OffsetOutOfRange`] outside log start and log end, and [`ReadError::CorruptMessage`] if the first
-    /// batch is damaged. After a read error the log is offline.
+    /// batch is damaged or cannot be read. After read errors that spread, the log is offline.
     pub fn read(
         &self,
         fetch_offset: i64,
@@ -53,7 +54,8 @@ impl Log {
                 Ok(unchecked) if fetch_offset >= upper_bound_offset.min(self.log_end_offset()) => {
                     return Ok(unchecked);
                 }
-                Ok(unchecked) => unchecked.prefault()?,
+                Ok(unchecked) => prefault(&unchecked.records)
+                    .map_err(|error| StorageError::io("read", &*self.location().dir, error))?,
                 Err(ReadError::CorruptMessage(_)) => {}
                 Err(error) => return Err(error),
             }
@@ -64,7 +66,7 @@ impl Log {
             {
                 segment.recently_checked.add(range, began_ms);
             }
-            Ok(read)
+            Ok(without_filler(read))
         };
         self.with_segments(|_| self.read_now(fetch_offset, read))
     }
@@ -140,7 +142,17 @@ impl Log {
         Ok(LogRead { records, ..read })
     }
 
-    /// The I/O error that reading one of this log's segment files has had, if any.
+    /// The periodic care for blocks that cannot be read. New ones may be the first sign of a disk that has failed.
+    pub(super) fn sweep_bad_blocks(&self) {
+        let segments = self.segments.load();
+        for file in segments.as_slice().iter().flat_map(|it| it.mapped_files()) {
+            if file.sweep_bad_blocks() {
+                self.location().log_dir.suspect_disk();
+            }
+        }
+    }
+
+    /// The error of one of this log's segment files that has failed as a whole, if any.
     pub(super) fn read_error(&self) -> Option<StorageError> {
         let segments = self.segments.load();
         segments
@@ -149,7 +161,7 @@ impl Log {
             .find_map(|segment| segment.read_error())
     }
 
-    /// Takes the log offline if one of its files has had a read error, as after a failed [`LogRead::prefault`].
+    /// Takes the log offline if one of its files has failed as a whole, which a failed [`LogRead::prefault`] may mean.
     pub fn fail_if_unreadable(&self) {
         if self.failure().is_none()
             && let Some(error) = self.read_error()
@@ -241,11 +253,12 @@ impl Log {
                 Ok(None)
             } else if (is_fresh || is_checked())
                 && !self.damage.is_any()
+                && !(place.as_ref()).is_some_and(|(it, _)| it.has_bad_blocks())
                 && starts_at(&read, fetch_offset)
             {
                 Ok(Some(read))
             } else if is_brief {
-                self.read_checked(segments, wanted).map(Some)
+                Ok(Some(without_filler(self.read_checked(segments, wanted)?)))
             } else {
                 Ok(None)
             }
@@ -341,6 +354,22 @@ impl Log {
         Ok(segment
             .find(upper_bound_offset, size)?
             .map_or(size, |found| found.position))
+    }
+}
+
+/// A batch that ends just inside a bad block is sound if the filler happens to have its last bytes. Sockets refuse filler,
+/// so such a `read` gets a copy.
+fn without_filler(read: LogRead) -> LogRead {
+    if check_intact(&read.records).is_ok() {
+        return read;
+    }
+    let records = Bytes::copy_from_slice(&read.records);
+    let mut batches = Batches::new(&records);
+    let is_sound = batches.all(|it| it.is_ok_and(|(_, batch)| verify_crc(batch).is_ok()));
+    if is_sound && batches.remaining().is_empty() {
+        LogRead { records, ..read }
+    } else {
+        read
     }
 }
 

@@ -11,7 +11,7 @@ use std::io::{ErrorKind, Seek as _, SeekFrom};
 use std::ops::Deref;
 use std::path::PathBuf;
 
-use highwater_host::fs;
+use highwater_host::{fs, salvage};
 
 use super::Log;
 use super::listing::remove;
@@ -47,7 +47,7 @@ impl Log {
             }
             let mut from = fs::open(segment.path())?;
             from.seek(SeekFrom::Start(position.into()))?;
-            fs::copy(&from, &to, file.bytes)?;
+            salvage::copy(&from, &to, file.bytes)?;
             fs::sync_data(&to)
         });
         let Err(error) = copied else {

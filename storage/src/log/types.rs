@@ -33,7 +33,7 @@ pub struct AppendInfo {
 /// Whole batches from one segment: a slice of the map, not a copy.
 #[derive(Debug, Clone)]
 pub struct LogRead {
-    /// The batches. The first may begin before the offset asked for. After a read error they are zeros, see
+    /// The batches. The first may begin before the offset asked for. After a read error they are other bytes, see
     /// [`check_intact`](crate::check_intact).
     pub records: Bytes,
     /// The base offset of the segment they lie in.
@@ -55,6 +55,7 @@ impl LogRead {
     pub fn prefault(&self) -> Result<(), StorageError> {
         let _call = highwater_host::read_errors::begin_reading(&self.records);
         mapped_file::prefault(&self.records)
+            .and_then(|()| crate::check_intact(&self.records))
             .map_err(|error| StorageError::io("read", "a log segment", error))
     }
 }

@@ -45,6 +45,11 @@ impl WriteTests {
 }
 
 impl LogDir {
+    /// Has the next [check](Self::check_disk) test the disk.
+    pub(crate) fn suspect_disk(&self) {
+        self.write_tests.lock().on_log_failure();
+    }
+
     /// The periodic check that the disk still takes writes. It may wait for the disk.
     ///
     /// # Errors

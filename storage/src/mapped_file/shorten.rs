@@ -18,11 +18,11 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::path::Path;
 use std::sync::{Arc, Weak};
 
-use highwater_host::{fs, read_errors, system};
+use highwater_host::read_errors::{self, FileMarks};
+use highwater_host::{fs, system};
 use memmap2::Mmap;
 use parking_lot::Mutex;
 
@@ -39,7 +39,7 @@ pub(super) struct Mapping {
     pub(super) map: Mmap,
     pub(super) key: Key,
     /// Where the file was when it was mapped.
-    pub(super) path: PathBuf,
+    pub(super) path: Arc<Path>,
     /// One range for each [`Loan`].
     lent: Mutex<Vec<Range<usize>>>,
 }
@@ -92,18 +92,18 @@ fn pages_to_copy(
 pub(super) struct Loan(Arc<Mapping>, Range<usize>);
 
 impl Loan {
-    /// Registers a new `map` of `file` for truncations and for the SIGBUS handler, which sets `is_unreadable` after a
+    /// Registers a new `map` of `file` for truncations and for the SIGBUS handler, which sets `marks` after a
     /// read error. Returns a handle on all its bytes, which stay valid while it is held, even if the file is truncated.
     pub(super) fn of(
         map: Mmap,
         file: &File,
-        path: PathBuf,
-        is_unreadable: &Arc<AtomicBool>,
+        path: Arc<Path>,
+        marks: &Arc<FileMarks>,
     ) -> io::Result<Self> {
         let (file, all) = (file.metadata()?, 0..map.len());
         let key = (file.dev(), file.ino(), map.as_ptr().addr());
-        read_errors::register(&map, is_unreadable);
-        read_errors::set_file(&map, (file.dev(), file.ino()));
+        read_errors::register(&map, marks);
+        read_errors::set_file(&map, (file.dev(), file.ino()), Arc::clone(&path));
         let lent = Mutex::default();
         let loan = Arc::new(Mapping {
             map,
@@ -157,8 +157,8 @@ impl MappedFile {
         for mapping in mappings {
             mapping.keep(&(len as usize..found.len() as usize))?;
         }
-        fs::detach_page(&file, &self.path(), len)?;
-        let shortened = fs::set_len(&file, len);
+        self.change_at(&file, len, || fs::detach_page(&file, &self.path(), len))?;
+        let shortened = self.change_at(&file, len, || fs::set_len(&file, len));
         self.note_written(file).and(shortened)
     }
 }

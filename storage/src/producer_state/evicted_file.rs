@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use bytes::{Buf as _, BufMut as _};
-use highwater_host::fs;
+use highwater_host::{fs, salvage};
 
 use super::entry::{ENCODED_ENTRY_BYTES, ProducerStateEntry};
 use crate::errors::StorageError;
@@ -226,7 +226,8 @@ impl Reader {
 
     fn read(&self, position: u64, len: usize) -> Result<Vec<u8>, StorageError> {
         let mut bytes = vec![0; len];
-        fs::read_exact_at(&self.file, &mut bytes, position).map_err(|error| self.failed(error))?;
+        salvage::read_exact_at(&self.file, &mut bytes, position)
+            .map_err(|error| self.failed(error))?;
         Ok(bytes)
     }
 

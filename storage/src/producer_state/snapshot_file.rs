@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use highwater_host::fs;
+use highwater_host::{fs, salvage};
 
 use super::snapshot::ProducerSnapshot;
 use crate::errors::StorageError;
@@ -72,6 +72,6 @@ pub(crate) fn sync_snapshot(dir: &Path, offset: i64) -> Result<(), StorageError>
 /// [`StorageError::Corrupt`] if the file is damaged: the caller sets it aside and falls back to an older one.
 /// [`StorageError::Io`] if it cannot be read.
 pub fn read_snapshot(path: &Path) -> Result<ProducerSnapshot, StorageError> {
-    let bytes = fs::read(path).map_err(|error| StorageError::io("read", path, error))?;
+    let bytes = salvage::read(path).map_err(|error| StorageError::io("read", path, error))?;
     ProducerSnapshot::decode(&bytes).map_err(|error| StorageError::corrupt(path, error.to_string()))
 }

@@ -305,8 +305,8 @@ impl Segment {
         Ok(bytes)
     }
 
-    /// Fails if the segment has had a read error, or its file was shortened from outside; its maps show zeros then.
-    /// Call it after reading from a map and before drawing conclusions from the bytes.
+    /// Fails if read errors have spread in the segment, or its file was shortened from outside; its maps show zeros then.
+    /// Call it after reading from a map and before drawing conclusions from the bytes. A bad block shows as damage.
     pub(crate) fn check_readable(&self) -> Result<(), StorageError> {
         self.log
             .check_len(u64::from(self.size()))
@@ -314,7 +314,12 @@ impl Segment {
         self.read_error().map_or(Ok(()), Err)
     }
 
-    /// The read error that one of the files has had, if any.
+    /// See [`MappedFile::has_bad_blocks`].
+    pub(crate) fn has_bad_blocks(&self) -> bool {
+        self.log.has_bad_blocks()
+    }
+
+    /// The error of one of the files that has failed as a whole, if any.
     pub(crate) fn read_error(&self) -> Option<StorageError> {
         let file = self
             .mapped_files()
@@ -397,7 +402,7 @@ impl Segment {
     }
 
     /// The segment's four files: batches, offset index, time index and transaction index.
-    fn mapped_files(&self) -> [&MappedFile; 4] {
+    pub(crate) fn mapped_files(&self) -> [&MappedFile; 4] {
         [
             &self.log,
             self.offset_index.file(),

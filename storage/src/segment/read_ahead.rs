@@ -128,8 +128,8 @@ impl Segment {
         self.recently_checked.clear();
         let end = (range.end + EXTRA_BYTES).min(self.size() as usize);
         let load = |file: Arc<_>| load_pages(&file, range.start as u64..end as u64);
-        // Falls back to the map, because some file systems read into a cache of their own, and because a read error
-        // under the map takes the log offline.
+        // Falls back to the map, because some file systems read into a cache of their own, and because it gets
+        // past a bad block.
         if !(self.log.file().is_ok_and(load) && self.has_page(end))
             && let Err(error) = self.load(range.start as u32, end as u32)
         {

@@ -13,6 +13,9 @@ impl Segment {
         let new = Self::new(dir, self.base_offset, "", self.size(), config);
         new.set_max_timestamp(*self.max_timestamp.lock());
         new.txn_index.assume_same_as(&self.txn_index);
+        if self.has_bad_blocks() {
+            new.log.note_bad_blocks();
+        }
         Self {
             has_damage: self.has_damage().into(),
             ..new

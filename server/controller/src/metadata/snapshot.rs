@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use highwater_host::fs;
+use highwater_host::{fs, salvage};
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::replay::Replay;
 use highwater_storage::StorageError;
@@ -43,7 +43,7 @@ pub struct Content {
 /// Reads a snapshot of the cluster `cluster_id`.
 pub fn read(dir: &Path, id: &SnapshotId, cluster_id: &str) -> Result<Content, MetadataError> {
     let path = id.path(dir);
-    let bytes = fs::read(&path).map_err(|error| StorageError::io("read", &path, error))?;
+    let bytes = salvage::read(&path).map_err(|error| StorageError::io("read", &path, error))?;
     parse(&bytes.into(), &path, id, cluster_id).map_err(|error| match error {
         MetadataError::Corrupt { reason, .. } => MetadataError::DamagedSnapshot { path, reason },
         MetadataError::Batch { source, .. } => {

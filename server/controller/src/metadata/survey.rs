@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use bytes::Bytes;
-use highwater_host::fs;
+use highwater_host::{fs, salvage};
 use highwater_replication::cluster::MetadataRecord;
 use highwater_replication::cluster::image::METADATA_VERSION_FEATURE;
 use highwater_replication::cluster::records::is_zookeeper_in_use;
@@ -59,7 +59,7 @@ impl Survey {
         let (mut position, len) = (0, file.metadata()?.len());
         loop {
             let mut bytes = vec![0; READ_BYTES.min(len - position) as usize];
-            fs::read_exact_at(&file, &mut bytes, position)?;
+            salvage::read_exact_at(&file, &mut bytes, position)?;
             let bytes = Bytes::from(bytes);
             let mut batches = Batches::new(&bytes);
             for (header, batch) in batches.by_ref().map_while(Result::ok) {

@@ -51,6 +51,15 @@ pub fn large_pages_advice() -> Option<Advice> {
     None
 }
 
+/// The advice that undoes [`large_pages_advice`].
+pub fn small_pages_advice() -> Option<Advice> {
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        return Some(Advice::LinuxNoHugepage);
+    }
+    None
+}
+
 /// A file without a name that has `bytes`. Other systems than Linux keep it in the directory for temporary files.
 pub fn file_in_memory(bytes: &[u8]) -> io::Result<File> {
     let fill = |mut file: File| file.write_all(bytes).map(|()| file);

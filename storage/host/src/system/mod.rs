@@ -23,11 +23,12 @@ pub use lock::{try_lock, unlock};
 pub use memory::file_in_memory;
 pub use memory::{
     ALLOCATOR_OPTIONS, is_access_fault, large_pages_advice, page_size, populate_advice,
+    small_pages_advice,
 };
 pub use page_cache::disable_read_ahead;
 pub(crate) use page_cache::{
-    cache_id, check_writeback, drop_cache, finish_writeback, reserve_ahead, reserved_bytes,
-    start_writeback,
+    cache_id, check_writeback, drop_cache, finish_writeback, isolate_page, reserve_ahead,
+    reserved_bytes, start_writeback,
 };
 pub use process::{continue_when_parent_ends, raise_open_file_limit};
 #[cfg(feature = "tokio")]

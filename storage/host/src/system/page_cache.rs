@@ -54,13 +54,33 @@ pub(crate) fn check_writeback(file: &File) -> io::Result<()> {
 pub(crate) fn drop_cache(file: &File, from: u64) -> io::Result<()> {
     #[cfg(target_os = "linux")]
     if super::flavor::use_linux() {
-        // Pages are cached in runs, and a run that begins before the range stays. The longest is what one page table
-        // maps: 2 MiB with pages of 4 KiB, 512 MiB with pages of 64 KiB.
-        let page = super::page_size() as u64;
-        let from = from - from % (page / 8 * page);
+        // A run that begins before the range would stay.
+        let from = from - from % longest_run_bytes();
         rustix::fs::fadvise(file, from, None, rustix::fs::Advice::DontNeed)?;
     }
     Ok(())
+}
+
+/// Pages are cached in runs. The longest is what one page table maps: 2 MiB with pages of 4 KiB, 512 MiB with pages of
+/// 64 KiB.
+#[cfg(target_os = "linux")]
+fn longest_run_bytes() -> u64 {
+    let page = super::page_size() as u64;
+    page / 8 * page
+}
+
+/// Lets the next read through `file` take the page at `position` from the disk by itself, after the run of pages that
+/// it belongs to has failed. Pages nearby leave the page cache too, unless they are mapped or wait to be written.
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+pub(crate) fn isolate_page(file: &File, position: u64) {
+    disable_read_ahead(file);
+    #[cfg(target_os = "linux")]
+    if super::flavor::use_linux() {
+        let len = longest_run_bytes();
+        let (start, advice) = (position - position % len, rustix::fs::Advice::DontNeed);
+        // Only advice: without it, the whole run counts as unreadable.
+        let _ = rustix::fs::fadvise(file, start, std::num::NonZero::new(len), advice);
+    }
 }
 
 #[cfg_attr(not(target_os = "linux"), allow(unused_variables))]

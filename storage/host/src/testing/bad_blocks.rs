@@ -30,7 +30,7 @@ pub struct BadBlocks(Mutex<Vec<Block>>);
 #[derive(Debug)]
 struct Block {
     /// Open, so that no other file gets its inode.
-    file: File,
+    file: Arc<File>,
     id: FileId,
     positions: Range<u64>,
 }
@@ -71,16 +71,25 @@ impl BadBlocks {
     /// Makes the block at `position` of the file at `path` unreadable, also in its present maps. The block follows the
     /// file through renames. Returns its positions.
     pub fn add(&self, path: &Path, position: u64) -> io::Result<Range<u64>> {
-        let (file, size) = (File::open(path)?, page_size() as u64);
-        let start = position - position % size;
-        let block = Block {
-            id: id_of(&file.metadata()?),
-            file,
-            positions: start..start + size,
-        };
-        block.show(BEYOND_THE_END);
-        self.0.lock().push(block);
-        Ok(start..start + size)
+        let start = position - position % page_size() as u64;
+        let block = start..start + page_size() as u64;
+        self.add_all(path, block.clone()).map(|()| block)
+    }
+
+    /// As [`Self::add`], for all blocks that have some of the `positions`.
+    pub fn add_all(&self, path: &Path, positions: Range<u64>) -> io::Result<()> {
+        let (file, size) = (Arc::new(File::open(path)?), page_size() as u64);
+        let id = id_of(&file.metadata()?);
+        for number in positions.start / size..positions.end.div_ceil(size) {
+            let block = Block {
+                file: Arc::clone(&file),
+                id,
+                positions: number * size..(number + 1) * size,
+            };
+            block.show(BEYOND_THE_END);
+            self.0.lock().push(block);
+        }
+        Ok(())
     }
 
     /// Whether the file at `path` still has a block that cannot be read.

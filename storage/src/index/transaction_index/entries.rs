@@ -128,6 +128,9 @@ impl<'a> Entries<'a> {
         if self.index.file.is_unreadable() {
             return Err(read_errors::unreadable());
         }
+        if read_errors::check_intact(bytes).is_err() {
+            self.check(&map)?;
+        }
         entry
     }
 

@@ -1,5 +1,6 @@
 //! A log against a plain model of it, and against crashes.
 
+mod bad_blocks;
 mod cleaner_checkpoint;
 mod compaction;
 mod concurrency;

@@ -119,6 +119,30 @@ proptest! {
 }
 
 #[test]
+fn a_move_copies_blocks_that_cannot_be_read_as_damage() {
+    let bad_blocks = highwater_host::testing::BadBlocks::new();
+    let _entered = highwater_host::enter(bad_blocks.clone());
+    let disks = Disks::new();
+    let (logs, log) = disks.start();
+    (0..20).for_each(|_| append(&log));
+    log.flush().expect("flushed");
+    for name in ["00000000000000000000.log", "00000000000000000000.index"] {
+        bad_blocks.add(&log.dir().join(name), 0).expect("there");
+    }
+    let target = &logs.dirs[1];
+    let (copy, moved) = (target.path().join("copy"), disks.path(0).join("old"));
+    fs::create_dir(&copy).expect("created");
+    let mut future = crate::log::FutureLog::new(copy, true);
+    while !(log.relocate(&mut future, target, &moved, 1000)).expect("relocated") {
+        log.copy_to(&mut future, u64::MAX).expect("copied");
+    }
+    let first = log.read_if_resident(0, 1, 20, true);
+    assert!(!matches!(first, Ok(Some(_))), "{first:?}");
+    let hidden = log.damage_at(0).expect("read").expect("damaged").offsets;
+    log.read(hidden.end, 1, 20, true).expect("read");
+}
+
+#[test]
 fn appends_and_reads_never_fail_while_a_log_moves_back_and_forth() {
     let disks = Disks::new();
     let (logs, log) = disks.start();

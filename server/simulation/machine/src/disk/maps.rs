@@ -1,5 +1,6 @@
 //! Read errors under a memory map. The map is replaced by one of an empty file, so that the kernel answers as for a
 //! page that cannot be read: SIGBUS for an access, EFAULT for a system call. The file itself stays whole.
+//! The map counts as one whose errors have spread, since the file has no bad block that a repair could mend.
 #![allow(unsafe_code)]
 
 use std::collections::BTreeMap;
@@ -9,6 +10,7 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use highwater_host::read_errors::Fault;
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::io::{Errno, pwritev};
 use rustix::mm::{MapFlags, ProtFlags, mmap};
@@ -40,6 +42,9 @@ pub(super) fn fail_one(
     PROBE.get_or_init(|| probe);
     let empty = memfd_create("unreadable", MemfdFlags::CLOEXEC)?;
     for range in &maps[&path] {
+        if let Some(fault) = Fault::at(range.start) {
+            fault.withdraw_map();
+        }
         let start = std::ptr::without_provenance_mut(range.start);
         // SAFETY: the range is a map of a node's file, and no thread of the node has run since it was listed. It stays
         // mapped until its owner unmaps it, and any map of a file may begin to raise SIGBUS.

@@ -59,6 +59,7 @@
 //! | recovery mark | a file that tells how far writeback has come, so that a start after a killed process verifies less |
 //! | gap, hole | offsets that no batch has: a gap was left by compaction, a hole by the loss of a file |
 //! | damage, flaw | bytes of a segment that are no sound batch, and the offsets that they hide |
+//! | scrub | to read a log from the device and not from the page cache, so that damage is found before a reader meets it |
 //! | retired | of a segment or file: replaced or deleted, while readers may still hold it |
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
@@ -77,6 +78,7 @@ pub mod log_manager;
 mod mapped_file;
 pub mod producer_state;
 pub mod record_batch;
+mod scrub;
 mod segment;
 pub mod types;
 mod upkeep;
@@ -98,4 +100,5 @@ pub use log_config::{ConfigError, LogConfig, TOPIC_CONFIG_KEYS};
 pub use log_dir::SyncHistogram;
 pub use log_manager::{LogManager, LogManagerSettings, MetaProperties, UnusableLogDir};
 pub use producer_state::{TxnCheck, VerificationGuard};
+pub use scrub::{Scrub, ScrubStatus};
 pub use types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicPartition};

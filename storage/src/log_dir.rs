@@ -23,6 +23,7 @@ use crate::checkpoint::{
 use crate::errors::StorageError;
 use crate::journal::Journal;
 use crate::mapped_file::SyncError;
+use crate::scrub::ScrubRecord;
 use crate::segment::Segment;
 use crate::types::TopicPartition;
 use crate::upkeep::DirUpkeep;
@@ -98,6 +99,7 @@ pub(crate) struct LogDir {
     pub(crate) journal: Journal,
     /// As the start found them.
     pub(crate) synced_segments: SyncedSegments,
+    pub(crate) scrub: ScrubRecord,
     /// How often a partition's directory was created or renamed.
     changes: AtomicU64,
     /// How many of the changes are on disk.
@@ -155,6 +157,7 @@ impl LogDir {
             cleaner_offsets: OffsetCheckpoint::open(path, CLEANER_OFFSET_CHECKPOINT)?,
             journal: Journal::open(path, clean_mark.is_some())?,
             synced_segments: SyncedSegments::read(path),
+            scrub: ScrubRecord::read(path),
             // A process that crashed may have left unsynced changes.
             changes: AtomicU64::new(u64::from(clean_mark.is_none())),
             synced_changes: AtomicU64::new(0),

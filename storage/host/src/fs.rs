@@ -72,6 +72,12 @@ pub fn read_exact_at(file: &File, buffer: &mut [u8], position: u64) -> io::Resul
     host::with(|host| host.read_exact_at(file, buffer, position))
 }
 
+/// Fills `buffer` with what the device has of a file from `position` on. It first writes back changed pages there, and
+/// otherwise leaves the page cache alone. Fails with `Unsupported` where the system or the file system cannot.
+pub fn read_direct(path: &Path, buffer: &mut [u8], position: u64) -> io::Result<()> {
+    host::with(|host| host.read_direct(path, buffer, position))
+}
+
 /// Writes at the file's cursor.
 pub fn write_all(file: &File, bytes: &[u8]) -> io::Result<()> {
     host::with(|host| host.write_all(file, bytes))

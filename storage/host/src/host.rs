@@ -113,6 +113,11 @@ pub trait Host: Send + Sync + 'static {
     /// Called when a file has been mapped into memory at these addresses, before the map is read.
     fn on_new_map(&self, _file: FileId, _addresses: Range<usize>) {}
 
+    /// See [`crate::fs::read_direct`].
+    fn read_direct(&self, path: &Path, buffer: &mut [u8], position: u64) -> io::Result<()> {
+        system::read_direct(path, buffer, position)
+    }
+
     /// Writes at the file's cursor.
     fn write_all(&self, mut file: &File, bytes: &[u8]) -> io::Result<()> {
         file.write_all(bytes)

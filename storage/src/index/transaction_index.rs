@@ -312,6 +312,11 @@ impl TransactionIndex {
         Ok(())
     }
 
+    /// Has the next sweep rebuild the index.
+    pub(crate) fn note_damage(&self) {
+        self.is_damaged.store(true, Relaxed);
+    }
+
     /// Whether a search has found the file changed, so that it has to be rebuilt.
     pub(crate) fn is_damaged(&self) -> bool {
         self.is_damaged.load(Relaxed)

@@ -85,6 +85,7 @@ impl Log {
             is_whole && self.replace(offsets, batches, truncations, now_ms)?
         };
         if is_repaired {
+            self.note_repair(offsets.clone());
             self.on_repaired(offsets)?;
             // This lists what is left of the damage.
             if let Some((last, _)) = Batches::new(batches).map_while(Result::ok).last() {
@@ -140,6 +141,7 @@ impl Log {
             offset if offset > self.log_start_offset() => self.truncate_to(offset)?,
             _ => self.truncate_fully_and_start_at(self.log_start_offset())?,
         }
+        self.note_repair(flaw.offsets);
         self.check_damage_again()?;
         Ok(true)
     }

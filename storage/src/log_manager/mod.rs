@@ -209,6 +209,11 @@ impl LogManager {
         })
     }
 
+    /// All directories, with that of the metadata log.
+    pub(crate) fn dirs(&self) -> &[Arc<LogDir>] {
+        &self.dirs
+    }
+
     /// The directories for the logs of topics.
     fn data_dirs(&self) -> &[Arc<LogDir>] {
         &self.dirs[..self.data_dir_count]
@@ -464,7 +469,7 @@ impl LogManager {
     }
 
     /// The open logs for which `is_wanted` holds. It runs under the lock of the table of logs, so it must not wait.
-    fn logs_where(&self, is_wanted: impl Fn(&Log) -> bool) -> Vec<Arc<Log>> {
+    pub(crate) fn logs_where(&self, is_wanted: impl Fn(&Log) -> bool) -> Vec<Arc<Log>> {
         let logs = self.logs.read();
         logs.values()
             .filter(|log| is_wanted(log))

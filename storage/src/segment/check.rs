@@ -111,6 +111,13 @@ impl<'a> CheckedBatches<'a> {
         }
     }
 
+    /// A walk by the same rules over other `bytes`: a copy of whole batches, which lie at these `offsets`.
+    pub(crate) fn over<'b>(&'b self, bytes: &'b [u8], offsets: Range<i64>) -> CheckedBatches<'b> {
+        let mut expected = self.expected;
+        expected.end_offset = offsets.end;
+        CheckedBatches::new(bytes, offsets.start, 0, expected)
+    }
+
     pub(crate) fn position(&self) -> u32 {
         self.position as u32
     }

@@ -24,6 +24,7 @@
 //! offset 115 the index has no entry, so the walk begins at position 0.
 
 pub(crate) mod check;
+pub(crate) mod device;
 mod file_names;
 mod index_builder;
 pub(crate) mod list;
@@ -76,6 +77,8 @@ pub(crate) struct Segment {
     pub(crate) recently_checked: recently_checked::RecentlyChecked,
     /// Whether space is being reserved. The file system holds the file's lock meanwhile, and may be waiting for the disk.
     is_reserving: AtomicBool,
+    /// The [reads from the device](device) that are under way, which hold that lock too.
+    direct_reads: AtomicU32,
     cache_id: OnceLock<Option<Box<str>>>,
     pub(crate) offset_index: OffsetIndex,
     pub(crate) time_index: TimeIndex,
@@ -107,6 +110,7 @@ impl Segment {
             is_reading_ahead: AtomicBool::new(false),
             recently_checked: Default::default(),
             is_reserving: AtomicBool::new(false),
+            direct_reads: AtomicU32::new(0),
             cache_id: OnceLock::new(),
             offset_index: OffsetIndex::new(dir(), name(INDEX_SUFFIX), base_offset, index_bytes),
             time_index: TimeIndex::new(dir(), name(TIME_INDEX_SUFFIX), base_offset, index_bytes),
@@ -218,7 +222,9 @@ impl Segment {
         // A write behind the end of a shortened file would fill the gap with zeros.
         self.check_readable()?;
         let mut write = || self.log.write_at(u64::from(self.size()), parts);
-        let written = if self.is_reserving.load(Ordering::Relaxed) {
+        let is_locked = self.is_reserving.load(Ordering::Relaxed)
+            || self.direct_reads.load(Ordering::Relaxed) > 0;
+        let written = if is_locked {
             highwater_host::aside::run(write)
         } else {
             write()
@@ -226,7 +232,7 @@ impl Segment {
         written.map_err(|error| StorageError::io("append to", self.path(), error))
     }
 
-    /// Writes `batches` over the damaged bytes at `position`, which no reader was given.
+    /// Writes `batches` over the bytes at `position`: damaged ones, which no reader was given, or the same ones.
     pub(crate) fn overwrite(&self, position: u32, batches: &[u8]) -> Result<(), StorageError> {
         self.note_use();
         let written = (self.log).write_at(position.into(), &mut [IoSlice::new(batches)]);
@@ -330,7 +336,7 @@ impl Segment {
 
     /// The position that the offset index gives for `offset`, without checking the batch there. 0 if there is no entry
     /// below `end`.
-    fn indexed_position(&self, offset: i64, end: u32) -> u32 {
+    pub(crate) fn indexed_position(&self, offset: i64, end: u32) -> u32 {
         match self.offset_index.lookup(offset) {
             Ok(Some(entry)) if entry.position < end => entry.position,
             _ => 0,

@@ -76,6 +76,11 @@ impl Host for Machine {
         self.disk.read_exact_at(file, buffer, position)
     }
 
+    /// The real file system's device knows nothing of the simulated disk.
+    fn read_direct(&self, _: &Path, _: &mut [u8], _: u64) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     fn write_all(&self, file: &File, bytes: &[u8]) -> io::Result<()> {
         self.disk.write_all(file, bytes)
     }

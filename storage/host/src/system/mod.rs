@@ -4,6 +4,7 @@
 #[cfg(target_os = "linux")]
 mod btrfs;
 mod cgroup;
+mod direct;
 mod files;
 mod flavor;
 mod limits;
@@ -16,6 +17,7 @@ mod sendfile;
 
 #[cfg(target_os = "linux")]
 pub(crate) use btrfs::unwritten_on_btrfs;
+pub(crate) use direct::read_direct;
 pub(crate) use files::{reserve, sync};
 pub(crate) use limits::memory_limit;
 pub use limits::{GIVEN_MEMORY, descriptor_limit, mapped_files_limit};

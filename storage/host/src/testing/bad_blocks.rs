@@ -159,6 +159,10 @@ impl Host for BadBlocks {
         file.read_exact_at(buffer, position)
     }
 
+    fn read_direct(&self, path: &Path, buffer: &mut [u8], position: u64) -> io::Result<()> {
+        self.read_exact_at(&File::open(path)?, buffer, position)
+    }
+
     fn copy(&self, mut from: &File, to: &File, max_bytes: u64) -> io::Result<u64> {
         let position = from.stream_position()?;
         self.check_read(from, position..position.saturating_add(max_bytes))?;

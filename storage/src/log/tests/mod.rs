@@ -30,6 +30,7 @@ mod repair;
 mod reserved_space;
 mod retention;
 mod retries;
+mod scrub;
 mod shortening;
 mod slow_disk;
 mod stale_gaps;

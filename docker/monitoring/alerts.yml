@@ -83,6 +83,30 @@ groups:
           summary: "A sync of {{ $labels.log_dir }} on {{ $labels.instance }} takes {{ $value | humanizeDuration }}. Check that disk, and drain the broker if the others are fast."
           runbook: docs/monitoring.md#disks
 
+      # Damage that has a sound copy is repaired within seconds.
+      - alert: DamagedData
+        expr: highwater_log_dir_damaged_logs > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.log_dir }} on {{ $labels.instance }} has damaged batches that are not repaired. highwater doctor names them."
+          runbook: docs/recovery.md#damaged-data
+
+      - alert: DamagedDataRepaired
+        expr: highwater_log_dir_last_repair_age_seconds < 24 * 60 * 60
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has repaired damaged data in {{ $labels.log_dir }} within the last day. Check that disk."
+          runbook: docs/monitoring.md#damage-and-the-scrub
+
+      - alert: ScrubOverdue
+        expr: highwater_log_dir_scrub_age_seconds > 2 * highwater_log_dir_scrub_interval_seconds
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.log_dir }} on {{ $labels.instance }} has had no full scrub for {{ $value | humanizeDuration }}."
+          runbook: docs/monitoring.md#damage-and-the-scrub
+
       # For every budget. Those of requests fill and empty with the load, and fire only if they stay full.
       - alert: MemoryAlmostFull
         expr: highwater_memory_used_bytes / highwater_memory_limit_bytes > 0.75

@@ -137,6 +137,35 @@ tests:
       - alertname: LogDirectorySlow
         eval_time: 6m
 
+  - name: damage is told if it stays, a repair for a day, and a scrub after two of its intervals
+    interval: 1m
+    input_series:
+      - series: 'highwater_log_dir_damaged_logs{job="highwater", instance="a", log_dir="/data"}'
+        values: 0 1x1600
+      - series: 'highwater_log_dir_damaged_logs{job="highwater", instance="b", log_dir="/data"}'
+        values: 0x8 1 1 0x1600
+      - series: 'highwater_log_dir_last_repair_age_seconds{job="highwater", instance="b", log_dir="/data"}'
+        values: _x10 0+60x1600
+      - series: 'highwater_log_dir_scrub_age_seconds{job="highwater", instance="a", log_dir="/data"}'
+        values: 1200000+60x1600
+      - series: 'highwater_log_dir_scrub_age_seconds{job="highwater", instance="b", log_dir="/data"}'
+        values: 600000+60x1600
+      - series: 'highwater_log_dir_scrub_interval_seconds{job="highwater", instance="a", log_dir="/data"}'
+        values: 604800x1600
+      - series: 'highwater_log_dir_scrub_interval_seconds{job="highwater", instance="b", log_dir="/data"}'
+        values: 604800x1600
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", log_dir="/data"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="DamagedData", instance="a"}', value: 1}
+          - {labels: '{alertname="DamagedDataRepaired", instance="b"}', value: 1}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", log_dir="/data"})
+        eval_time: 25h
+        exp_samples:
+          - {labels: '{alertname="DamagedData", instance="a"}', value: 1}
+          - {labels: '{alertname="ScrubOverdue", instance="a"}', value: 1}
+
   - name: a certificate is told in its last 30 days, and after its end
     interval: 1m
     input_series:

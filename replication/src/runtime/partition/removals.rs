@@ -236,7 +236,9 @@ impl Partition {
             Some(RemovalStep::Wait) => return Ok(false),
             // In these two cases it keeps its outdated log, and leads with that, as long as it can be elected.
             Some(RemovalStep::ReplaceDamaged) => {
+                let damaged = self.log.first_damage();
                 self.copy_anew(preparation)?;
+                damaged.into_iter().for_each(|it| self.log.note_repair(it));
                 self.log.check_damage_again()?;
             }
             Some(RemovalStep::CheckRestored(offset)) => {

@@ -295,7 +295,7 @@ fn values_that_contradict_are_refused() {
 
 #[test]
 fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
-    const FOLLOWED_BY_A_PART: [&str; 24] = [
+    const FOLLOWED_BY_A_PART: [&str; 25] = [
         "cordoned.log.dirs",
         "errors.deadletterqueue.auto.create.topics.enable",
         "errors.deadletterqueue.topic.name.prefix",
@@ -310,6 +310,7 @@ fn keys_that_may_change_at_run_time_are_followed_at_run_time() {
         "log.cleaner.io.max.bytes.per.second",
         "log.cleaner.threads",
         "log.dir.min.free.bytes",
+        "log.scrub.interval.ms",
         "max.connection.creation.rate",
         "max.connections",
         "max.connections.per.ip",

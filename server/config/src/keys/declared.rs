@@ -115,6 +115,7 @@ settings! {
         "log.reserve.ahead.bytes" as log_reserve_ahead_bytes: Int = "134217728", at_least(0) => "Maximum disk space that is preallocated ahead of a busy partition's appends; 0 disables preallocation.";
         "log.writeback.bytes" as log_writeback_bytes: Int = "1048576", at_least(0) => "Appended data is written back to disk in chunks of this size; 0 leaves writeback to the operating system.";
         "log.recovery.mark.bytes" as log_recovery_mark_bytes: Int = "1048576", at_least(0) => "Approximate number of bytes per partition that log recovery checks after the broker was killed. A partition is also flushed in the background after 64 times this many bytes. 0 disables both.";
+        "log.scrub.interval.ms" as log_scrub_interval_ms: Long = "604800000", at_least(0).cluster_wide() => "Time in which the background scrub reads all logs from the disk once, to find and repair damaged data. 0 turns the scrub off.";
         "log.segment.bytes": Int = "1073741824", at_least(1048576).cluster_wide() => "Size at which a log segment is rolled.";
         "log.roll.ms": Long, cluster_wide() => "Age at which a log segment is rolled even if it is not full.",
             requires |ms| ms >= 1, "at least 1 is expected";

@@ -30,7 +30,7 @@ fn update_modes_are_kafkas() {
     kafkas.remove("config.providers");
     // Highwater's own.
     kafkas.extend(entries(
-        "log.dir.min.free.bytes=cluster-wide\nlog.flush.acks.all=cluster-wide",
+        "log.dir.min.free.bytes=cluster-wide\nlog.flush.acks.all=cluster-wide\nlog.scrub.interval.ms=cluster-wide",
     ));
     for key in keys::all() {
         let mode = kafkas.remove(key.name);

@@ -178,6 +178,13 @@ impl MetadataReplica {
         self.replay.in_transaction()
     }
 
+    /// Whether `max_bytes` were logged since the newest snapshot, or a batch among them is damaged. The image has what
+    /// that batch had, and a start needs no batch that a snapshot stands for.
+    pub fn wants_snapshot(&self, max_bytes: u64) -> bool {
+        self.bytes_since_snapshot >= max_bytes
+            || (self.bytes_since_snapshot > 0 && self.log().first_damage().is_some())
+    }
+
     /// Bytes of the log behind the newest snapshot.
     pub fn bytes_since_snapshot(&self) -> u64 {
         self.bytes_since_snapshot
@@ -286,7 +293,16 @@ impl MetadataReplica {
             epoch = id.epoch,
             "wrote a metadata snapshot"
         );
+        let damaged = self.log().first_damage();
         self.log().increment_log_start_offset(id.end_offset)?;
+        if let Some(offsets) = damaged {
+            tracing::warn!(
+                first_offset = offsets.start,
+                next_offset = offsets.end,
+                "repaired damaged batches of the metadata log with a snapshot; check the disk"
+            );
+            self.log().note_repair(offsets);
+        }
         snapshot::remove_older(self.dir(), &id)?;
         Ok(Some(id))
     }

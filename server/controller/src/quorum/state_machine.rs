@@ -88,11 +88,11 @@ impl StateMachine {
         })
     }
 
-    /// Whether a snapshot is due: at least `max_bytes` were logged since the last one, and no metadata transaction is
-    /// open.
+    /// Whether a snapshot is due: at least `max_bytes` were logged since the last one or some are damaged, and no
+    /// metadata transaction is open.
     pub(super) fn is_snapshot_due(&self, max_bytes: u64) -> bool {
         let state = self.state.lock();
-        state.replica.bytes_since_snapshot() >= max_bytes && !state.replica.in_transaction()
+        state.replica.wants_snapshot(max_bytes) && !state.replica.in_transaction()
     }
 
     /// Whether the metadata log ends inside a metadata transaction (KIP-868) that is neither ended nor aborted.

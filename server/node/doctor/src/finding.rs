@@ -74,6 +74,7 @@ pub enum Cause {
     ReplicaBehind,
     BrokerAway,
     DiskAlmostFull,
+    DiskRepaired,
     /// Syncs that are noticeable, but not those of a [slow disk](Self::SlowDisk).
     SlowSyncs,
     CertificateExpiry,
@@ -145,6 +146,7 @@ impl Cause {
             Self::ReplicaBehind => "A replica stays behind",
             Self::BrokerAway => "A broker stays away",
             Self::DiskAlmostFull => "A disk is almost full",
+            Self::DiskRepaired => "A disk has had damaged data",
             Self::SlowSyncs => "A disk syncs slowly",
             Self::CertificateExpiry => "A certificate ends",
             Self::MissingListener => "A broker lacks a listener that others have",

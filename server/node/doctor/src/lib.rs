@@ -83,7 +83,7 @@ pub fn examine(reports: &[Report], scope: &Scope) -> Examination {
     remarks.retain(|remark| {
         matches!(
             remark.cause,
-            Cause::CertificateExpiry | Cause::DiskAlmostFull
+            Cause::CertificateExpiry | Cause::DiskAlmostFull | Cause::DiskRepaired
         ) || others.next().is_some()
     });
     let (findings, others): (Vec<_>, Vec<_>) =

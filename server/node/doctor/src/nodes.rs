@@ -1,25 +1,28 @@
-//! What will stop a broker unless somebody acts: a certificate that ends, and a disk that fills. Only what has
-//! happened is a problem. A listener that only some brokers have gets a remark too.
+//! What will stop a broker unless somebody acts: a certificate that ends, and a disk that fills or damages data.
+//! Only what has happened is a problem. A listener that only some brokers have gets a remark too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use highwater_diagnosis::text::{counted, duration};
+use highwater_diagnosis::text::{counted, duration, times};
 use highwater_diagnosis::{About, Report};
 
 use crate::finding::Part;
-use crate::words::listed;
+use crate::words::{brokers, listed};
 use crate::{Cause, Finding, Severity, Symptom};
 
 const DAY_MS: u64 = 86_400_000;
 /// As the broker's log and the shipped alerts.
 const WARNING_MS: i64 = 30 * DAY_MS as i64;
 const FREE_PERCENT: u64 = 10;
+/// For how long a repair is told.
+const REPAIR_MS: u64 = 30 * DAY_MS;
 
 pub(crate) fn findings(reports: &[Report]) -> impl Iterator<Item = Finding> {
     [
         certificates(reports, true),
         certificates(reports, false),
         disks(reports),
+        repairs(reports),
     ]
     .into_iter()
     .flatten()
@@ -119,4 +122,55 @@ fn disks(reports: &[Report]) -> Option<Finding> {
         sentences,
     );
     Some(finding.with(Severity::Fact))
+}
+
+fn repairs(reports: &[Report]) -> Option<Finding> {
+    let all = (reports.iter()).flat_map(|report| {
+        report
+            .repaired_disks
+            .iter()
+            .map(|disk| (&report.broker, disk))
+    });
+    let recent = all.filter(|(_, disk)| disk.age_ms < REPAIR_MS);
+    let age_ms = recent.clone().map(|(_, disk)| disk.age_ms).min()?;
+    let subjects = recent.clone().map(|(broker, disk)| {
+        let (directory, times) = (&disk.directory, times(disk.repairs));
+        let text = format!("Broker {broker} has repaired damaged data in {directory} {times}.");
+        (Part::Subject, text)
+    });
+    let remedy = "Check the disk, and replace it if that recurs.".to_owned();
+    let sentences = Vec::from_iter(subjects.chain([(Part::Remedy, remedy)]));
+    let ids = BTreeSet::from_iter(recent.map(|(broker, _)| broker));
+    let who = format!("the replicas on {}", brokers(ids));
+    let (symptom, about) = (Symptom::NoRecords, About::default());
+    let finding = Finding::of_parts(symptom, Cause::DiskRepaired, about, who, sentences);
+    Some(Finding {
+        age_ms,
+        ..finding.with(Severity::Fact)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use highwater_diagnosis::scrub::RepairedDisk;
+
+    use super::*;
+
+    #[test]
+    fn a_repair_is_told_for_thirty_days() {
+        let report = |broker, days| Report {
+            broker,
+            repaired_disks: vec![RepairedDisk {
+                directory: "/data".to_owned(),
+                repairs: 3,
+                age_ms: days * DAY_MS,
+            }],
+            ..Report::default()
+        };
+        let told = findings(&[report(1, 30), report(2, 2)])
+            .map(|it| it.sentence())
+            .collect::<Vec<_>>();
+        let expected = "Seen 48 h ago, the replicas on broker 2: Broker 2 has repaired damaged data in /data 3 times.";
+        assert_eq!(told, [expected]);
+    }
 }

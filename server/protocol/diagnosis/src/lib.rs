@@ -21,6 +21,7 @@ mod refusal;
 pub mod replicas;
 mod report;
 pub mod samples;
+pub mod scrub;
 pub mod stored;
 pub mod text;
 pub mod traffic;

@@ -9,6 +9,7 @@ use crate::groups::GroupsReport;
 use crate::mask::MaskKey;
 use crate::outages::Outages;
 use crate::replicas::Replicas;
+use crate::scrub::{RepairedDisk, ScrubbedReplica};
 use crate::stored::Stored;
 use crate::text::is_clipped;
 use crate::traffic::Traffic;
@@ -50,6 +51,11 @@ pub struct Report {
     /// `None` if the query asks only for outages, and [selects](crate::Query::replicas) none.
     pub replicas: Option<Replicas>,
     pub certificates: Vec<Certificate>,
+    /// The answer to [`Query::scrub`](crate::Query::scrub), or why there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scrubbed: Option<Result<ScrubbedReplica, String>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub repaired_disks: Vec<RepairedDisk>,
     /// The caller may add the reports of fenced brokers here. They serve no clients, so only their replicas count.
     #[serde(skip)]
     pub fenced: Vec<Report>,
@@ -223,6 +229,11 @@ impl Report {
             self.is_restricted = true;
             self.unlisted_clients = 0;
             self.certificates.clear();
+            self.repaired_disks.clear();
+            if let Some(Err(reason)) = &mut self.scrubbed {
+                // It may have a path.
+                "the reason takes the permission to describe the cluster".clone_into(reason);
+            }
             // Without the hosts that have arrived, every client would seem lost.
             self.listeners.clear();
             (self.events).retain(|event| {

@@ -43,6 +43,10 @@ pub struct Query {
     /// Asks the broker to give up the damaged batches there first, which takes the permission to delete the topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub give_up: Option<Place>,
+    /// Asks the broker to read a part of its replica from the device, from there on, which takes the permission to read
+    /// the topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scrub: Option<Place>,
 }
 
 impl Query {

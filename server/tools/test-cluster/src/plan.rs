@@ -25,7 +25,7 @@ const KAFKA_TIMING_VARIABLE: &str = "HIGHWATER_KAFKA_TIMING";
 const HEARTBEAT_INTERVAL: &str = "broker.heartbeat.interval.ms";
 
 /// The test cluster's default settings. docs/test-cluster.md lists the ones that differ from a broker's defaults.
-const DEFAULTS: [(&str, &str); 8] = [
+const DEFAULTS: [(&str, &str); 9] = [
     (
         "listener.security.protocol.map",
         "CLIENTS:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
@@ -36,6 +36,7 @@ const DEFAULTS: [(&str, &str); 8] = [
     ("min.insync.replicas", "1"),
     // A leader stays where a test has put it.
     ("auto.leader.rebalance.enable", "false"),
+    ("log.scrub.interval.ms", "0"),
     (HEARTBEAT_INTERVAL, "400"),
     ("replica.fetch.backoff.ms", "50"),
     ("replica.fetch.wait.max.ms", "200"),

@@ -289,3 +289,26 @@ fn a_snapshot_with_an_open_transaction_is_refused() {
         .expect_err("records are held back");
     assert!(error.to_string().contains("inside a metadata transaction"));
 }
+
+#[test]
+fn damage_that_the_scrub_finds_is_replaced_by_a_snapshot_of_the_image() {
+    use std::os::unix::fs::FileExt as _;
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut replica = open(dir.path());
+    for name in ["a", "b"] {
+        let records = batches(&replica, 1, &[name]);
+        replica.append(&records, 1, NOW_MS).expect("appended");
+    }
+    let (log, image) = (Arc::clone(replica.log()), replica.image().clone());
+    let segment = log.dir().join("00000000000000000000.log");
+    let file = std::fs::File::options().write(true).open(segment);
+    file.and_then(|file| file.write_all_at(b"damage", 30))
+        .expect("written");
+    assert!(!replica.wants_snapshot(u64::MAX));
+    let scrubbed = log.scrub(&mut Default::default(), i64::MAX, u64::MAX);
+    assert!(scrubbed.expect("read").is_done && replica.wants_snapshot(u64::MAX));
+    replica.write_snapshot(NOW_MS).expect("written");
+    assert_eq!((log.first_damage(), log.repairs().len()), (None, 1));
+    drop((replica, log));
+    assert_eq!(**open(dir.path()).image(), *image);
+}

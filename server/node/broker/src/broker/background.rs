@@ -1,5 +1,5 @@
-//! Work that comes back at intervals: retention, flushing, checkpoints, compaction. Each runs on a blocking thread, one
-//! of a kind at a time, and the storage crate is passed the time. Between two runs there is one timer and nothing else.
+//! Work that comes back at intervals: retention, flushing, checkpoints, compaction, the scrub. Each runs on a blocking
+//! thread, one of a kind at a time, and the storage crate is passed the time. Between two runs there is one timer and nothing else.
 //!
 //! The disk watchdog also runs here, on its own thread. `highwater_host::disk_calls` explains how it detects a hang.
 //!
@@ -25,6 +25,7 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval_at, sleep, timeout, timeout_at};
 
 use super::memory_watch::MemoryWatch;
+use super::scrubbing::Scrubbing;
 use crate::node::Broker;
 
 /// How often files of closed and deleted logs are looked through, and segments that were rolled are forced to disk.
@@ -47,18 +48,26 @@ pub(super) struct Background {
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
     /// The watchdog ends when this is dropped.
-    _watchdog: mpsc::Sender<()>,
+    _watchdog: Option<mpsc::Sender<()>>,
 }
 
 impl Background {
-    /// Begins all periodic work but compaction, at the intervals of the configuration at start. Must run inside a
-    /// tokio runtime.
-    pub(super) fn start(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> Self {
-        let mut background = Background {
+    /// Without any work yet.
+    pub(super) fn new(replicas: &Arc<ReplicaManager>) -> Self {
+        Background {
             replicas: Arc::clone(replicas),
             stop: watch::Sender::new(false),
             tasks: JoinSet::new(),
-            _watchdog: start_watchdog(replicas, config),
+            _watchdog: None,
+        }
+    }
+
+    /// Begins all periodic work but compaction and the scrub, at the intervals of the configuration at start. Must run inside a
+    /// tokio runtime.
+    pub(super) fn start(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> Self {
+        let mut background = Background {
+            _watchdog: Some(start_watchdog(replicas, config)),
+            ..Self::new(replicas)
         };
         let first = millis(config.log_initial_task_delay_ms);
         let interval = millis(config.log_retention_check_interval_ms);
@@ -158,20 +167,25 @@ impl Background {
         if !config.current().log_cleaner_enable {
             return;
         }
-        let changed = Arc::new(Notify::new());
-        let notify = Arc::clone(&changed);
-        // Subscribers are called in order, so the configuration is the new one by then.
-        let subscriber: MetadataSubscriber = Box::new(move |_, delta| {
-            if !delta.changed_configs.is_empty() {
-                notify.notify_one();
-            }
-        });
-        publisher.join(&publisher.image(), vec![subscriber]);
+        let changed = config_changes(publisher);
         let (config, of_rests) = (Arc::clone(config), Arc::clone(config));
         let rested = move |_| cleaner_rest(Arc::clone(&of_rests), Arc::clone(&changed));
         self.every_and_on("cleaner", YEAR, YEAR, rested, move |replicas| {
             replicas.logs().run_cleaners(cleaner_backoff(&config))
         });
+    }
+
+    /// Scrubs each directory in a task of its own.
+    pub(super) fn start_scrubs(&mut self, broker: &Broker) {
+        for scrub in broker.replicas.logs().scrubs() {
+            let changed = config_changes(broker.controller.publisher());
+            let scrubbing = Arc::new(Scrubbing::new(scrub, &broker.config, changed));
+            let resting = Arc::clone(&scrubbing);
+            let rested = move |_| Arc::clone(&resting).rest();
+            self.every_and_on("scrub", YEAR, YEAR, rested, move |replicas| {
+                scrubbing.run(replicas.logs())
+            });
+        }
     }
 
     /// Looks at the disks' syncs without waiting for any, and probes each disk in a task of its own.
@@ -315,6 +329,20 @@ fn start_watchdog(replicas: &Arc<ReplicaManager>, config: &BrokerConfig) -> mpsc
         tracing::error!(%error, "cannot start the disk watchdog thread, so a hung disk will not be detected");
     }
     running
+}
+
+/// Is notified when a dynamic setting may have changed.
+fn config_changes(publisher: &MetadataPublisher) -> Arc<Notify> {
+    let changed = Arc::new(Notify::new());
+    let notify = Arc::clone(&changed);
+    // Subscribers are called in order, so the configuration is the new one by then.
+    let subscriber: MetadataSubscriber = Box::new(move |_, delta| {
+        if !delta.changed_configs.is_empty() {
+            notify.notify_one();
+        }
+    });
+    publisher.join(&publisher.image(), vec![subscriber]);
+    changed
 }
 
 fn cleaner_backoff(config: &DynamicConfig) -> Duration {

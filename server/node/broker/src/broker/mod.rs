@@ -11,6 +11,7 @@ mod metadata_source;
 mod own_client;
 mod partition_leader;
 mod running;
+mod scrubbing;
 mod session;
 mod start;
 mod start_error;

@@ -178,6 +178,10 @@ impl RunningBroker {
                 return Err(error);
             }
         }
+        // A node without the broker role has no other periodic work here, but it has the metadata log.
+        (running.background)
+            .get_or_insert_with(|| Background::new(&running.broker.replicas))
+            .start_scrubs(&running.broker);
         running.broker.enter(Stage::Running);
         Ok(running)
     }

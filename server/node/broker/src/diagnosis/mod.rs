@@ -4,6 +4,7 @@ mod groups;
 mod outages;
 mod reasons;
 pub(crate) mod replicas;
+mod scrub;
 mod topics;
 
 use std::collections::BTreeSet;
@@ -55,7 +56,13 @@ impl<'a> Reporter<'a> {
                     .extend(broker.parts.records.stored_at(place).await);
             }
         }
+        report.scrubbed =
+            (query.scrub.as_ref()).map(|place| aside::run(|| scrub::replica(broker, ctx, place)));
         (broker.authorizer).restrict(ctx, &mut report, query);
+        // With any other selection, it would tell whether a certain topic exists, or how it is.
+        if let Some(replicas) = &mut report.replicas {
+            replicas.hides_topics &= query.replicas == Some(Selection::default());
+        }
         report
     }
 
@@ -80,6 +87,7 @@ impl<'a> Reporter<'a> {
         report.topics = topics::problems(broker, &image, &report).await;
         report.lookalikes = topics::lookalikes(&image, &report);
         report.uncreatable = topics::uncreatable(broker, &image, &report);
+        report.repaired_disks = scrub::repaired_disks(broker);
         report.certificates = broker.security.certificates(broker.now_ms());
         report
     }

@@ -122,6 +122,7 @@ pub(super) fn report(broker: &Broker, selection: Option<&Selection>) -> Replicas
             .map(|(name, states)| (name.to_owned(), states)))
         .collect(),
         is_partial: found > room,
+        hides_topics: false,
         away_ms: away(&image).into_iter().map(away_ms).collect(),
         disks: disks(broker.replicas.logs()),
         given_up: None,

@@ -8,6 +8,7 @@ mod broker;
 mod cluster;
 mod confluent;
 mod connections;
+mod damage;
 mod disks;
 mod families;
 mod groups;
@@ -149,6 +150,7 @@ impl Collector for Scrape {
         authorizer::encode(families, broker)?;
         cluster::encode(families, broker)?;
         broker::encode_for_any_role(families, broker)?;
+        damage::encode(families, broker)?;
         // Dashboards count the nodes that have these as brokers.
         let is_broker = broker.config.current().quorum.roles.broker;
         if is_broker {

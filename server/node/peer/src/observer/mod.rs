@@ -428,7 +428,7 @@ impl Observer {
     }
 
     fn snapshot_if_due(&mut self) {
-        if self.replica.bytes_since_snapshot() < self.settings.max_bytes_between_snapshots {
+        if !(self.replica).wants_snapshot(self.settings.max_bytes_between_snapshots) {
             return;
         }
         if let Err(error) = self.replica.write_snapshot(now_ms()) {

@@ -30,6 +30,9 @@ pub struct Replicas {
     pub topics: BTreeMap<String, Vec<PartitionState>>,
     /// There was no room for all. The worst are listed.
     pub is_partial: bool,
+    /// All topics were selected, and the caller may not describe some.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hides_topics: bool,
     /// The brokers with replicas that are fenced, shutting down or not registered, each with for how long at least.
     pub away_ms: BTreeMap<i32, u64>,
     pub disks: Vec<Disk>,
@@ -154,7 +157,9 @@ impl PartitionState {
 
 impl Replicas {
     pub(crate) fn restrict(&mut self, viewer: &Viewer<'_>) {
+        let count = self.topics.len();
         (self.topics).retain(|name, _| viewer.sees(Resource::Topic(name)));
+        self.hides_topics = self.topics.len() < count;
         if !viewer.sees(Resource::Cluster) {
             self.disks.clear();
             let partitions = self.topics.values_mut().flatten();
@@ -193,6 +198,7 @@ mod tests {
             may_describe: &|resource| resource == Resource::Topic("own"),
             mask_key: None,
         });
+        assert!(replicas.hides_topics);
         let text = serde_json::to_string(&replicas).unwrap();
         assert!(text.contains("own") && text.contains("NoSpace"), "{text}");
         assert!(!text.contains("secret") && !text.contains("/data") && replicas.disks.is_empty());

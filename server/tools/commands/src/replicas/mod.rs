@@ -2,6 +2,7 @@
 
 mod ask;
 mod print;
+mod scrub;
 mod standard;
 mod verify;
 
@@ -18,6 +19,7 @@ use highwater_diagnosis::replicas::Selection;
 use highwater_diagnosis::stored::Place;
 use highwater_diagnosis::text::{printable, quoted};
 use highwater_doctor::{PartitionReplicas, replicas};
+use highwater_host::clock;
 use serde::Serialize;
 use serde_json::json;
 use tokio::io::Interest;
@@ -47,8 +49,8 @@ pub(crate) struct ReplicasArguments {
     #[arg(short, long)]
     watch: bool,
 
-    /// Have every replica read its log, and say whether all are readable and equal. Brokers repair the damage that
-    /// this finds
+    /// Have every replica read its log from the disk, and say whether all are readable and equal. Brokers repair the
+    /// damage that this finds
     #[arg(long, conflicts_with = "watch")]
     verify: bool,
 
@@ -72,6 +74,9 @@ struct View {
     unlisted_healthy: usize,
     /// The brokers have more partitions than they report.
     is_partial: bool,
+    /// There are topics that the user may not describe. Only `--verify` tells it.
+    #[serde(skip)]
+    hides_topics: bool,
     /// The brokers that should have answered.
     not_asked: Vec<NoAnswer>,
     /// The brokers whose reports cannot be read. Of these, the view has only what Kafka's own requests tell.
@@ -132,9 +137,9 @@ impl ReplicasArguments {
     }
 
     async fn verify(&self, view: &View, asker: &Asker, out: &mut dyn Write) -> Result<()> {
-        let mut verdicts = Vec::new();
+        let (mut verdicts, began) = (Vec::new(), clock::now());
         for partition in &view.partitions {
-            verdicts.push(verify(partition, |broker| asker.connection_to(broker)).await);
+            verdicts.push(verify(partition, began, |broker| asker.connection_to(broker)).await);
         }
         if view.is_partial || verdicts.iter().any(|verdict| !verdict.problems.is_empty()) {
             fail_at_end();
@@ -142,10 +147,10 @@ impl ReplicasArguments {
         let text = if self.json {
             format!(
                 "{}\n",
-                json!({"partitions": verdicts, "is_partial": view.is_partial})
+                json!({"partitions": verdicts, "is_partial": view.is_partial, "hides_topics": view.hides_topics})
             )
         } else {
-            print::verdicts(&verdicts, view.is_partial)
+            print::verdicts(&verdicts, view)
         };
         Ok(Printable(out).write_all(text.as_bytes())?)
     }
@@ -167,11 +172,12 @@ impl ReplicasArguments {
             None if self.verify => {}
             None => partitions.retain(|partition| !partition.is_healthy),
         }
+        let listed = || reports.iter().flat_map(|report| &report.replicas);
         Ok(View {
             unlisted_healthy: count - partitions.len(),
             partitions,
-            is_partial: (reports.iter().flat_map(|report| &report.replicas))
-                .any(|listed| listed.is_partial),
+            is_partial: listed().any(|listed| listed.is_partial),
+            hides_topics: listed().any(|listed| listed.hides_topics),
             not_asked,
             unreadable,
         })

@@ -1,10 +1,12 @@
 //! The result for people.
 
+use std::collections::BTreeSet;
+
 use highwater_diagnosis::text::{counted, printable};
 use highwater_doctor::PartitionReplicas;
 
 use super::View;
-use super::verify::Verdict;
+use super::verify::{Repair, Verdict};
 use crate::table::Table;
 
 pub(super) fn view(view: &View, has_topic: bool) -> String {
@@ -46,12 +48,12 @@ pub(super) fn view(view: &View, has_topic: bool) -> String {
 }
 
 /// The problems that `--verify` has found, and a summary.
-pub(super) fn verdicts(verdicts: &[Verdict], is_partial: bool) -> String {
+pub(super) fn verdicts(verdicts: &[Verdict], view: &View) -> String {
     let mut lines = Vec::new();
     for verdict in verdicts {
         let (topic, partition) = (printable(&verdict.topic), verdict.partition);
-        lines.extend(verdict.repaired_on.iter().map(|broker| {
-            format!("{topic}-{partition}: broker {broker} has repaired damaged batches. Check its disk.\n")
+        lines.extend(verdict.repairs.iter().map(|Repair { broker, first_offset, last_offset }| {
+            format!("{topic}-{partition}: broker {broker} has repaired damaged batches at the offsets {first_offset} to {last_offset}. Check its disk.\n")
         }));
         let problems = verdict.problems.iter();
         lines.extend(problems.map(|it| {
@@ -61,6 +63,10 @@ pub(super) fn verdicts(verdicts: &[Verdict], is_partial: bool) -> String {
             )
         }));
     }
+    let cached = BTreeSet::from_iter(verdicts.iter().flat_map(|it| &it.cached_on));
+    lines.extend(cached.into_iter().map(|broker| {
+        format!("Broker {broker} cannot bypass its page cache, so its disk may have other bytes than were read.\n")
+    }));
     let sound = verdicts.iter().filter(|it| it.problems.is_empty());
     let (equal, compacted): (Vec<_>, Vec<_>) = sound.partition(|it| it.is_compared);
     let count = |sound: &[_]| {
@@ -82,7 +88,12 @@ pub(super) fn verdicts(verdicts: &[Verdict], is_partial: bool) -> String {
             count(&compacted)
         ));
     }
-    if is_partial {
+    if view.hides_topics {
+        lines.push(
+            "There are topics that you may not describe, which were not verified.\n".to_owned(),
+        );
+    }
+    if view.is_partial {
         lines.push(
             "The brokers have more partitions than they report, so verify one topic at a time.\n"
                 .to_owned(),

@@ -1,7 +1,6 @@
-//! `--verify`: reads every replica up to its high watermark, and compares them. The reads make the brokers check their
-//! batches, and repair what they can.
+//! `--verify`: has each broker [scrub] its replica and repair what it can. Then it reads every replica up to its high
+//! watermark, and compares them.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
@@ -11,7 +10,7 @@ use futures_util::future::join_all;
 use highwater_cluster_client::admin::{Direct, KafkaError};
 use highwater_diagnosis::transport::unobserved;
 use highwater_doctor::{PartitionReplicas, ReplicaRole};
-use highwater_host::clock;
+use highwater_host::clock::{self, Instant};
 use highwater_storage::record_batch::{Batches, verify_crc};
 use highwater_storage::tags::REMOVALS_TAG;
 use kafka_protocol::ResponseError;
@@ -20,12 +19,13 @@ use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{BrokerId, FetchRequest, TopicName};
 use serde::Serialize;
 
+use super::scrub;
 use super::standard::DEBUGGING_CONSUMER;
 
 const FETCH_BYTES: i32 = 4 << 20;
 /// How long a broker is given to repair damage.
-const REPAIR_WAIT: Duration = Duration::from_secs(10);
-const REPAIR_PAUSE: Duration = Duration::from_millis(200);
+pub(super) const REPAIR_WAIT: Duration = Duration::from_secs(10);
+pub(super) const REPAIR_PAUSE: Duration = Duration::from_millis(200);
 /// The offsets of a partition are compared in so many stretches.
 const STRETCHES: i64 = 4096;
 
@@ -40,19 +40,38 @@ pub(super) struct Verdict {
     pub(super) problems: Vec<String>,
     /// The brokers that have repaired damage during the reads.
     pub(super) repaired_on: Vec<i32>,
+    pub(super) repairs: Vec<Repair>,
+    /// The brokers that could read only through their page cache.
+    pub(super) cached_on: Vec<i32>,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Repair {
+    pub(super) broker: i32,
+    pub(super) first_offset: i64,
+    pub(super) last_offset: i64,
 }
 
 struct Replica<'a> {
     broker: i32,
     direct: &'a Direct,
     of: &'a PartitionReplicas,
-    has_repaired: Cell<bool>,
+    log_end: i64,
+}
+
+/// What the reads of one replica have found.
+struct Checked {
+    digests: Result<Digests, Unreadable>,
+    repaired: Vec<Range<i64>>,
+    has_used_cache: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Unreadable {
-    #[error("has damaged batches at offset {0}, and was not read beyond them")]
+pub(super) enum Unreadable {
+    #[error("has damaged batches at offset {0}, and was not compared beyond them")]
     Damaged(i64),
+    #[error("cannot read the log from its disk: {0}")]
+    NotScrubbed(String),
     #[error("has truncated or deleted offset {0} meanwhile")]
     OutOfRange(i64),
     #[error("cannot be read at offset {0}: {1}")]
@@ -76,8 +95,10 @@ impl Digests {
     }
 }
 
+/// Tells of the repairs since the command `began`.
 pub(super) async fn verify<'a>(
     partition: &PartitionReplicas,
+    began: Instant,
     connection_to: impl Fn(i32) -> Option<&'a Direct>,
 ) -> Verdict {
     let (mut problems, mut replicas, mut is_compared) = (Vec::new(), Vec::new(), true);
@@ -95,7 +116,7 @@ pub(super) async fn verify<'a>(
             broker,
             direct,
             of: partition,
-            has_repaired: Cell::new(false),
+            log_end,
         };
         match replica.fetch(log_end, 1).await {
             Ok(at_end) => {
@@ -108,10 +129,18 @@ pub(super) async fn verify<'a>(
     let start = replicas.iter().map(|(_, offsets)| offsets.start).max();
     let end = replicas.iter().map(|(_, offsets)| offsets.end).min();
     let common = start.unwrap_or(0)..end.unwrap_or(0);
-    let reads = (replicas.iter()).map(|(replica, own)| replica.read(own.clone(), &common));
+    let reads = (replicas.iter()).map(|(replica, own)| replica.check(own, &common, began));
+    let (mut repaired_on, mut repairs, mut cached_on) = (Vec::new(), Vec::new(), Vec::new());
     let mut first: Option<(i32, Digests)> = None;
-    for ((Replica { broker, .. }, _), read) in replicas.iter().zip(join_all(reads).await) {
-        match (read, &first) {
+    for ((Replica { broker, .. }, _), checked) in replicas.iter().zip(join_all(reads).await) {
+        repaired_on.extend((!checked.repaired.is_empty()).then_some(*broker));
+        repairs.extend(checked.repaired.iter().map(|offsets| Repair {
+            broker: *broker,
+            first_offset: offsets.start,
+            last_offset: offsets.end - 1,
+        }));
+        cached_on.extend(checked.has_used_cache.then_some(*broker));
+        match (checked.digests, &first) {
             (Err(error), _) => problems.push(format!("broker {broker} {error}")),
             (Ok(digests), None) => first = Some((*broker, digests)),
             (Ok(digests), Some((other, theirs))) => {
@@ -122,17 +151,36 @@ pub(super) async fn verify<'a>(
             }
         }
     }
-    let repaired = replicas.iter().filter(|(it, _)| it.has_repaired.get());
     Verdict {
         topic: partition.topic.clone(),
         partition: partition.partition,
         is_compared,
         problems,
-        repaired_on: repaired.map(|(it, _)| it.broker).collect(),
+        repaired_on,
+        repairs,
+        cached_on,
     }
 }
 
 impl Replica<'_> {
+    /// Scrubs the replica, [reads](Self::read) it, and asks what the broker has repaired `since` then.
+    async fn check(&self, own: &Range<i64>, common: &Range<i64>, since: Instant) -> Checked {
+        let scrubbed = scrub::read(self.direct, self.of, self.log_end).await;
+        let has_used_cache = matches!(scrubbed, Ok(false));
+        let digests = scrubbed.and(self.read(own.clone(), common).await);
+        // The reads have waited for the repairs below the high watermark.
+        let waits = digests.is_ok() && self.of.replicas.len() > 1;
+        let (left, repaired) = match scrub::outcome(self.direct, self.of, since, waits).await {
+            Ok(it) => (it.first_damaged.map(Unreadable::Damaged), it.repaired),
+            Err(error) => (Some(error), Vec::new()),
+        };
+        Checked {
+            digests: digests.and_then(|digests| left.map_or(Ok(digests), Err)),
+            repaired,
+            has_used_cache,
+        }
+    }
+
     /// Reads the `own` offsets, and hashes the batches among the `common` ones.
     async fn read(&self, own: Range<i64>, common: &Range<i64>) -> Result<Digests, Unreadable> {
         let (mut offset, mut digests) = (own.start, Digests::default());
@@ -188,7 +236,7 @@ impl Replica<'_> {
             .with_replica_id(BrokerId(DEBUGGING_CONSUMER))
             .with_max_bytes(max_bytes)
             .with_topics(vec![topic]);
-        let (began, mut was_damaged) = (clock::now(), false);
+        let began = clock::now();
         loop {
             let asked = (self.direct).call_unwatched(12..=12, |_| unobserved(request.clone()));
             let response = asked.await.map_err(failed)?;
@@ -205,13 +253,11 @@ impl Replica<'_> {
             }
             if fetched.error_code != ResponseError::CorruptMessage.code() {
                 KafkaError::check(fetched.error_code, None).map_err(failed)?;
-                self.has_repaired.update(|it| it || was_damaged);
                 return Ok(fetched);
             }
             if self.of.replicas.len() == 1 || began.elapsed() > REPAIR_WAIT {
                 return Err(Unreadable::Damaged(offset));
             }
-            was_damaged = true;
             tokio::time::sleep(REPAIR_PAUSE).await;
         }
     }

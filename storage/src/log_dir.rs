@@ -22,6 +22,7 @@ use crate::checkpoint::{
 };
 use crate::errors::StorageError;
 use crate::journal::Journal;
+use crate::log::CopiedFiles;
 use crate::mapped_file::SyncError;
 use crate::scrub::ScrubRecord;
 use crate::segment::Segment;
@@ -100,6 +101,7 @@ pub(crate) struct LogDir {
     /// As the start found them.
     pub(crate) synced_segments: SyncedSegments,
     pub(crate) scrub: ScrubRecord,
+    pub(crate) copied: CopiedFiles,
     /// How often a partition's directory was created or renamed.
     changes: AtomicU64,
     /// How many of the changes are on disk.
@@ -144,6 +146,7 @@ impl LogDir {
         if is_unverifiable {
             tracing::warn!(log_dir = %path.display(), "the recovery points cannot be read: the last shutdown counts as unclean");
         }
+        let synced_segments = SyncedSegments::read(path);
         Ok(Self {
             path: path.to_owned(),
             disk,
@@ -156,8 +159,9 @@ impl LogDir {
             high_watermarks: OffsetCheckpoint::open(path, REPLICATION_OFFSET_CHECKPOINT)?,
             cleaner_offsets: OffsetCheckpoint::open(path, CLEANER_OFFSET_CHECKPOINT)?,
             journal: Journal::open(path, clean_mark.is_some())?,
-            synced_segments: SyncedSegments::read(path),
             scrub: ScrubRecord::read(path),
+            copied: CopiedFiles::of(path, &synced_segments),
+            synced_segments,
             // A process that crashed may have left unsynced changes.
             changes: AtomicU64::new(u64::from(clean_mark.is_none())),
             synced_changes: AtomicU64::new(0),

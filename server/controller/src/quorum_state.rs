@@ -23,7 +23,7 @@ pub(super) fn read_leader_epoch(dir: &Path) -> Result<Option<i32>, MetadataError
     })
 }
 
-/// Writes that `leader` leads in `epoch`, with Kafka's own fields. It is not forced to disk: nothing depends on it.
+/// Writes that `leader` leads in `epoch`, with Kafka's own fields. Only a clean stop forces it to disk, with all of `dir`.
 pub(super) fn write(
     dir: &Path,
     epoch: i32,

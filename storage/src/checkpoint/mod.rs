@@ -31,4 +31,4 @@ pub(crate) use partition_metadata::{
 };
 pub use seal::{check_seal, seal};
 pub(crate) use seal::{read_sealed, write_sealed};
-pub(crate) use synced_segments::SyncedSegments;
+pub(crate) use synced_segments::{SyncedPath, SyncedSegments};

@@ -1,24 +1,56 @@
-//! `synced-segments` in a log directory: the active segments that were on disk, whole, at the last clean stop.
+//! `synced-segments` in a log directory: what this node knows to be on disk, as opposed to a copy of it.
 //!
 //! The clean-shutdown marker does not tell, since a copy of the directory has it too and may be in the page cache only.
-//! So each segment is named by a hash of its path and its [change id](fs::change_id), eight bytes big-endian. A copy, or
-//! a file that was written to since, has another hash. The file therefore needs no sync, no checksum and no removal.
+//! So each entry is a hash of a path and of what tells the file there from its copies, eight bytes big-endian. The file
+//! therefore needs no sync, no checksum and no removal.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use highwater_host::fs;
 
+use super::META_PROPERTIES;
 use crate::errors::if_found;
 
 const SYNCED_SEGMENTS: &str = "synced-segments";
+
+/// What an entry says to be on disk.
+#[derive(Debug)]
+pub(crate) enum SyncedPath {
+    /// An active segment, whole, at the last clean stop. Any change of the file ends that, also one of its owner.
+    Segment(PathBuf),
+    /// A partition's directory at the last clean stop, until a file comes into it or leaves it.
+    Folder(PathBuf),
+    /// The log directory, with all that it came with.
+    LogDir(PathBuf),
+}
+
+impl SyncedPath {
+    /// Another compiler's hash may differ, which only costs syncs.
+    fn hash(&self) -> Option<u64> {
+        let mut hasher = DefaultHasher::new();
+        match self {
+            Self::Segment(path) => (path, fs::change_id(path).ok()?).hash(&mut hasher),
+            Self::Folder(path) => {
+                (path, fs::birth(path).ok(), fs::modified(path).ok()).hash(&mut hasher);
+            }
+            // A restore may keep the directory itself, which is often a mount point.
+            Self::LogDir(path) => {
+                let file = path.join(META_PROPERTIES);
+                let id = fs::birth(&file).or_else(|_| fs::change_id(&file));
+                (path, id.ok()).hash(&mut hasher);
+            }
+        }
+        Some(hasher.finish())
+    }
+}
 
 /// The hashes, in ascending order.
 #[derive(Debug, Default)]
 pub(crate) struct SyncedSegments(Vec<u64>);
 
 impl SyncedSegments {
-    /// Reads the file in `log_dir`. Without it, each log syncs its segment for its first write.
+    /// Reads the file in `log_dir`. Without it, the directory is synced like a copy.
     pub(crate) fn read(log_dir: &Path) -> Self {
         let bytes = if_found(fs::read(log_dir.join(SYNCED_SEGMENTS))).unwrap_or_else(|error| {
             tracing::warn!(log_dir = %log_dir.display(), %error, "cannot read {SYNCED_SEGMENTS}");
@@ -31,26 +63,21 @@ impl SyncedSegments {
         Self(hashes)
     }
 
-    /// Writes the file for `segments`, which must be synced and closed. A failure, as on a full disk, is only logged.
-    pub(crate) fn write(log_dir: &Path, segments: impl Iterator<Item: AsRef<Path>>) {
-        let hashes = segments.filter_map(|path| hash_of(path.as_ref()));
+    /// Writes the file with these entries and `more`. A failure, as on a full disk, is only logged.
+    pub(crate) fn write_with(&self, log_dir: &Path, more: impl IntoIterator<Item = SyncedPath>) {
+        let more = more.into_iter().filter_map(|synced| synced.hash());
+        let hashes = self.0.iter().copied().chain(more);
         let bytes = Vec::from_iter(hashes.flat_map(u64::to_be_bytes));
-        if !bytes.is_empty()
-            && let Err(error) = fs::write(log_dir.join(SYNCED_SEGMENTS), bytes)
-        {
+        if let Err(error) = fs::write(log_dir.join(SYNCED_SEGMENTS), bytes) {
             tracing::info!(log_dir = %log_dir.display(), %error, "cannot write {SYNCED_SEGMENTS}");
         }
     }
 
-    /// Whether the file at `segment` is one of them, and has not changed since.
-    pub(crate) fn contains(&self, segment: &Path) -> bool {
-        !self.0.is_empty() && hash_of(segment).is_some_and(|it| self.0.binary_search(&it).is_ok())
+    /// Whether the file has an entry for what is at the path now.
+    pub(crate) fn contains(&self, path: &SyncedPath) -> bool {
+        !self.0.is_empty()
+            && path
+                .hash()
+                .is_some_and(|it| self.0.binary_search(&it).is_ok())
     }
-}
-
-/// Another compiler's hash may differ, which costs each log one sync.
-fn hash_of(segment: &Path) -> Option<u64> {
-    let mut hasher = DefaultHasher::new();
-    (segment, fs::change_id(segment).ok()?).hash(&mut hasher);
-    Some(hasher.finish())
 }

@@ -24,6 +24,7 @@ use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::mapped_file::{SyncError, unless_absent};
 use crate::segment::Segment;
+use crate::types::CLUSTER_METADATA_TOPIC;
 
 impl Log {
     /// Forces everything to disk and moves the recovery point to the log's end.
@@ -159,6 +160,12 @@ impl Log {
         }
         self.is_topic_id_synced.store(true, Ordering::Release);
         Ok(())
+    }
+
+    /// Whether this run has written `partition.metadata`, and no flush has followed.
+    pub(crate) fn has_unsynced_topic_id(&self) -> bool {
+        self.is_topic_id_new.load(Ordering::Acquire)
+            && !self.is_topic_id_synced.load(Ordering::Acquire)
     }
 
     /// Cuts off the bytes that a failed append has left in `active`, if any, and syncs the cut. It cannot be left for
@@ -423,6 +430,12 @@ impl Log {
         self.write_txn_checksums(&mut rewrites.txn_checksums);
         self.update_start_file_locked();
         self.remove_mark();
+        // Apache Kafka does not start with an empty `partition.metadata`, nor with an empty `quorum-state`.
+        if *self.topic_partition.topic == *CLUSTER_METADATA_TOPIC {
+            self.sync_folder()?;
+        } else if self.has_unsynced_topic_id() {
+            self.sync_topic_id()?;
+        }
         self.close_files();
         // Closing the files wrote the index entries that came after the last flush.
         let segments = self.segments.load_full();

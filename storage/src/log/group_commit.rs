@@ -14,6 +14,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use highwater_types::DiskState;
 
 use super::Log;
+use crate::checkpoint::SyncedPath;
 use crate::errors::StorageError;
 use crate::journal::Place;
 
@@ -90,6 +91,7 @@ impl Log {
     }
 
     pub(super) fn sync_segments_if(&self, is_due: fn(&Self) -> bool) -> Result<(), StorageError> {
+        self.location().log_dir.sync_copied_logs()?;
         let call = self.begin_call();
         let _flushing = self.flushing.lock();
         if !is_due(self) {
@@ -152,8 +154,12 @@ impl Log {
     pub(super) fn resume_synced_place(&self) {
         let (end_offset, log_dir) = (self.log_end_offset(), &self.location().log_dir);
         let is_flushed = self.recovery_point() == end_offset && self.topic_id().is_some();
-        let active = (self.active_segment().ok())
-            .filter(|active| is_flushed && log_dir.synced_segments.contains(&active.path()));
+        let active = (self.active_segment().ok()).filter(|active| {
+            is_flushed
+                && log_dir
+                    .synced_segments
+                    .contains(&SyncedPath::Segment(active.path()))
+        });
         let Some(active) = active else {
             return;
         };

@@ -40,12 +40,14 @@ mod checkpoints;
 mod compaction;
 mod compaction_check;
 mod compaction_types;
+mod copied;
 mod damage;
 mod ended_transactions;
 mod epoch_check;
 mod evicted_producers;
 mod evidence;
 mod flush;
+mod flushing_threads;
 mod follower_append;
 mod freshness;
 mod future;
@@ -103,7 +105,9 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 pub use checked_read::{Copies, DamagedBatches};
 pub use checkpoints::ExpectedTruncation;
 pub(crate) use compaction_types::{CompactionError, DirtyRange};
+pub(crate) use copied::CopiedFiles;
 pub use evidence::SyncEvidence;
+pub(crate) use flushing_threads::on_flushing_threads;
 pub(crate) use freshness::FRESH_MS;
 pub(crate) use future::FutureLog;
 use highwater_host::aside;
@@ -198,6 +202,8 @@ pub struct Log {
     location: ArcSwap<Location>,
     topic_id: Mutex<Option<TopicId>>,
     is_topic_id_synced: AtomicBool,
+    /// Whether this run has written `partition.metadata`.
+    is_topic_id_new: AtomicBool,
     config: ArcSwap<LogConfig>,
     segments: ArcSwap<SegmentList>,
     log_start_offset: AtomicI64,
@@ -383,6 +389,7 @@ impl Log {
                 };
                 write_partition_metadata(&self.location().dir, topic_id, durability)?;
                 *known = Some(topic_id);
+                self.is_topic_id_new.store(true, Ordering::Release);
                 Ok(())
             }
         }

@@ -542,6 +542,7 @@ impl OpenLog {
             }),
             topic_id: Mutex::new(topic_id),
             is_topic_id_synced: AtomicBool::new(false),
+            is_topic_id_new: AtomicBool::new(false),
             config: ArcSwap::from_pointee(self.config),
             segments: ArcSwap::from_pointee(segments),
             log_start_offset: AtomicI64::new(log_start_offset),

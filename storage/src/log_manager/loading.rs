@@ -102,6 +102,7 @@ impl LogManager {
         self.write_missing_recovery_points();
         self.write_missing_log_starts();
         self.look_for_lost_dirs();
+        self.dirs.iter().for_each(|dir| dir.list_as_synced());
         second
     }
 

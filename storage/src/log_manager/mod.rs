@@ -273,8 +273,10 @@ impl LogManager {
         result
     }
 
-    /// Removes the clean-shutdown markers of all directories, which must precede the opening of any log.
+    /// Removes the clean-shutdown markers of all directories, which must precede the opening of any log. Before
+    /// that it syncs the small files of the directories that were copied here.
     fn remove_clean_marks(&self) -> Result<(), StorageError> {
+        self.dirs.iter().for_each(|dir| dir.sync_copied_own_files());
         self.dirs
             .iter()
             .try_for_each(|log_dir| log_dir.remove_clean_mark())
@@ -290,6 +292,7 @@ impl LogManager {
         now_ms: i64,
     ) -> Result<Arc<Log>, StorageError> {
         self.adopt_cleaner_offset(log_dir, topic_partition)?;
+        let may_be_copied = log_dir.may_be_copied(topic_partition, dir);
         let log = OpenLog {
             topic_partition: topic_partition.clone(),
             log_dir: Arc::clone(log_dir),
@@ -307,6 +310,9 @@ impl LogManager {
         .or_else(|error| check_link(dir).and(Err(error)))?;
         let log = Arc::new(log);
         (log_dir.journal).on_opened(topic_partition, Arc::<Log>::downgrade(&log));
+        if may_be_copied {
+            log_dir.add_copied(&log)?;
+        }
         Ok(log)
     }
 

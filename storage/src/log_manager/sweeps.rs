@@ -6,15 +6,12 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::LogManager;
-use crate::checkpoint::{CleanShutdownMark, SyncedSegments};
+use crate::checkpoint::{CleanShutdownMark, SyncedPath, SyncedSegments};
 use crate::errors::StorageError;
-use crate::log::{Log, limit_truncated_files, sweep_journal};
+use crate::log::{Log, limit_truncated_files, on_flushing_threads, sweep_journal};
+use crate::log_dir::LogDir;
 use crate::mapped_file::recall_deleted;
 use crate::types::TopicPartition;
-
-/// A log with new records takes several fsyncs to flush, and a disk serves many of them at once.
-const MAX_FLUSHING_THREADS: usize = 32;
-const UNFLUSHED_LOGS_PER_THREAD: usize = 8;
 
 impl LogManager {
     /// Deletes the segments that retention makes due in all logs, and forgets producers after
@@ -44,6 +41,17 @@ impl LogManager {
         self.dirs.len()
     }
 
+    /// Syncs the logs that were copied, restored or moved into a [directory](Self::dir_count) while no broker ran. Its
+    /// first acknowledgement has to wait for that, so call it right after [`Self::load_logs`]. An error is only logged.
+    pub fn sync_copied_logs(&self, dir: usize) {
+        if let Some(log_dir) = self.dirs.get(dir) {
+            match log_dir.sync_copied_logs() {
+                Ok(()) => log_dir.list_as_synced(),
+                Err(error) => tracing::error!(%error, "flush failed"),
+            }
+        }
+    }
+
     /// Flushes logs whose `flush.ms` is over and segments that were rolled, builds damaged indexes again, and
     /// closes idle files. Syncs the log directory if partitions were created or deleted, and
     /// keeps the journal up to date. Takes logs offline whose files were removed from outside.
@@ -60,6 +68,7 @@ impl LogManager {
             return;
         }
         self.release_space_if_short(log_dir);
+        self.sync_copied_logs(dir);
         if let Err(error) = log_dir.sync_if_changed() {
             tracing::error!(log_dir = %log_dir.path().display(), error = %error.into_source(), "flush failed");
         }
@@ -105,6 +114,7 @@ impl LogManager {
     pub fn close(&self, broker_epoch: i64) -> Result<(), StorageError> {
         self.look_for_lost_dirs();
         self.retry_removals();
+        (0..self.dirs.len()).for_each(|dir| self.sync_copied_logs(dir));
         let (failed_dirs, errors): (Vec<_>, Vec<_>) = close_all(&self.logs()).into_iter().unzip();
         let mut first_error = errors.into_iter().next();
         if let Err(error) = self.write_checkpoints_of(&self.logs()) {
@@ -127,49 +137,33 @@ impl LogManager {
             if let Err(error) = removed.and_then(|()| mark.write(path)) {
                 first_error.get_or_insert(error);
             }
-            let logs = self.logs_where(|log| log.lies_in(log_dir));
-            SyncedSegments::write(
-                path,
-                logs.iter().filter_map(|log| log.synced_active_segment()),
-            );
+            self.write_synced_segments(log_dir);
         }
         first_error.map_or(Ok(()), Err)
+    }
+
+    /// Lists what is on disk in `log_dir`, whose logs are closed, so that the next start can tell it from a copy.
+    fn write_synced_segments(&self, log_dir: &LogDir) {
+        let (logs, mut synced) = (self.logs_where(|log| log.lies_in(log_dir)), Vec::new());
+        if log_dir.has_synced_copies() {
+            synced.push(SyncedPath::LogDir(log_dir.path().to_owned()));
+            synced.extend(logs.iter().map(|log| SyncedPath::Folder(log.dir())));
+            let segments = logs.iter().filter_map(|log| log.synced_active_segment());
+            synced.extend(segments.map(SyncedPath::Segment));
+        }
+        SyncedSegments::default().write_with(log_dir.path(), synced);
     }
 }
 
 /// Closes `logs`, on several threads if many need a flush. Returns the errors, each with its log directory.
 fn close_all(logs: &[Arc<Log>]) -> Vec<(PathBuf, StorageError)> {
     let failures = Mutex::new(Vec::new());
-    on_flushing_threads(logs, Log::log_end_offset, |log| {
+    let flush_offset = |log: &Log| log.log_end_offset() + i64::from(log.has_unsynced_topic_id());
+    on_flushing_threads(logs, flush_offset, |log| {
         if let Err(error) = log.close() {
             tracing::error!(topic_partition = %log.topic_partition(), %error, "cannot close the log");
             failures.lock().push((log.log_dir(), error));
         }
     });
     failures.into_inner()
-}
-
-/// Runs `work` for each of `logs`, on more threads the more of them have to wait for the disk. A log has to if its
-/// recovery point is below its `flush_offset`.
-fn on_flushing_threads(
-    logs: &[Arc<Log>],
-    flush_offset: impl Fn(&Log) -> i64,
-    work: impl Fn(&Log) + Sync,
-) {
-    let rest = Mutex::new(logs.iter());
-    let work = || std::iter::from_fn(|| rest.lock().next()).for_each(|log| work(log));
-    let unflushed = logs
-        .iter()
-        .filter(|log| log.recovery_point() < flush_offset(log));
-    let threads = (unflushed.count() / UNFLUSHED_LOGS_PER_THREAD).min(MAX_FLUSHING_THREADS);
-    std::thread::scope(|scope| {
-        for _ in 1..threads {
-            let work = highwater_host::inherit(work);
-            if let Err(error) = std::thread::Builder::new().spawn_scoped(scope, work) {
-                tracing::warn!(%error, "cannot start another thread; flushing the logs with fewer threads");
-                break;
-            }
-        }
-        work();
-    });
 }

@@ -4,6 +4,7 @@ mod bad_blocks;
 mod cleaner_checkpoint;
 mod compaction;
 mod concurrency;
+mod copied;
 mod damage;
 mod derived_state;
 mod disk_full;

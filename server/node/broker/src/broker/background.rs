@@ -110,6 +110,9 @@ impl Background {
         background.start_watching_syncs();
         let interval = millis(config.log_flush_scheduler_interval_ms).min(HOUSEKEEPING_INTERVAL);
         for dir in 0..replicas.logs().dir_count() {
+            background.every("copied logs", Duration::ZERO, YEAR, move |replicas| {
+                replicas.logs().sync_copied_logs(dir)
+            });
             background.every("flush", interval, interval, move |replicas| {
                 replicas.logs().run_flush(dir, now_ms())
             });

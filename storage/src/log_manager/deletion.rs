@@ -144,6 +144,11 @@ impl LogManager {
                 log_dir.unlink_deleted(now_ms);
             }
             log_dir.forget_or_warn(&gone);
+            // If a power cut undid the renames, the next start might not know that these logs were deleted.
+            let _call = log_dir.calls.begin();
+            if let Err(error) = log_dir.sync_if_changed() {
+                tracing::error!(log_dir = %log_dir.path().display(), error = %error.into_source(), "flush failed");
+            }
         }
         failures
     }

@@ -91,6 +91,8 @@ pub struct LogManager {
     presence: Mutex<BTreeMap<PathBuf, Presence>>,
     /// Whether a check has seen the log of a controller.
     has_quorum_log: AtomicBool,
+    /// Whether a log was created since a sweep last flushed the metadata log.
+    has_new_logs: AtomicBool,
     logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
     in_use: Arc<LogsInUse>,
     offline: Mutex<BTreeMap<TopicPartition, StorageError>>,
@@ -167,6 +169,7 @@ impl LogManager {
             unusable: Vec::new(),
             presence: Mutex::default(),
             has_quorum_log: AtomicBool::new(false),
+            has_new_logs: AtomicBool::new(false),
             logs: RwLock::default(),
             in_use: Arc::default(),
             offline: Mutex::default(),
@@ -395,7 +398,12 @@ impl LogManager {
         };
         for log_dir in candidates {
             match self.create_in(log_dir, topic_partition, config.clone(), now_ms) {
-                Ok(log) => return Ok(Arc::new(log)),
+                Ok(log) => {
+                    if *topic_partition.topic != *CLUSTER_METADATA_TOPIC {
+                        self.has_new_logs.store(true, Ordering::Release);
+                    }
+                    return Ok(Arc::new(log));
+                }
                 Err(failed) => {
                     tracing::error!(
                         %topic_partition, log_dir = %log_dir.path().display(), error = %failed,

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
 
@@ -11,7 +12,7 @@ use crate::errors::StorageError;
 use crate::log::{Log, limit_truncated_files, on_flushing_threads, sweep_journal};
 use crate::log_dir::LogDir;
 use crate::mapped_file::recall_deleted;
-use crate::types::TopicPartition;
+use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
 impl LogManager {
     /// Deletes the segments that retention makes due in all logs, and forgets producers after
@@ -72,6 +73,7 @@ impl LogManager {
         if let Err(error) = log_dir.sync_if_changed() {
             tracing::error!(log_dir = %log_dir.path().display(), error = %error.into_source(), "flush failed");
         }
+        self.flush_metadata_of_new_logs(log_dir);
         // For all logs before the first flush, which may take long.
         logs.iter().for_each(|log| log.sweep_upkeep(now_ms));
         logs.iter().for_each(|log| log.start_idle_writeback());
@@ -83,6 +85,19 @@ impl LogManager {
             }
         });
         sweep_journal(log_dir, &logs, now_ms);
+    }
+
+    /// Flushes the metadata log if it lies in `log_dir`, and logs were created since. A start deletes a log that this
+    /// broker has lost meanwhile only if its own copy of the metadata knows that log.
+    fn flush_metadata_of_new_logs(&self, log_dir: &LogDir) {
+        let metadata = self.get(&TopicPartition::new(CLUSTER_METADATA_TOPIC, 0));
+        if let Some(log) = metadata.filter(|log| log.lies_in(log_dir))
+            && self.has_new_logs.swap(false, Ordering::AcqRel)
+            && let Err(error) = log.flush()
+        {
+            tracing::error!(topic_partition = %log.topic_partition(), %error, "flush failed");
+            self.has_new_logs.store(true, Ordering::Release);
+        }
     }
 
     /// Removes deleted segments and partition directories whose `file.delete.delay.ms` is over; all of them if their

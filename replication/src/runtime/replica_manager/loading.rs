@@ -1,8 +1,10 @@
 //! The start of a broker: matches the logs on disk against the metadata.
 
+use std::cell::LazyCell;
+use std::collections::HashSet;
 use std::sync::Arc;
 
-use highwater_storage::{Log, TopicPartition};
+use highwater_storage::{Log, TopicId, TopicPartition};
 
 use super::ReplicaManager;
 use crate::cluster::directories::may_be_of_earlier_topic;
@@ -24,6 +26,18 @@ impl ReplicaManager {
     /// lost in between are deleted, as they would have been had it been running. Records without a
     /// readable topic id are only set aside.
     pub fn load(&self, stored: &ClusterImage, image: &Arc<ClusterImage>, now_ms: i64) {
+        self.load_after_crash(stored, image, HashSet::new, now_ms);
+    }
+
+    /// As [`Self::load`], but also deletes the logs of the `deleted_topics`, whose ids are asked for only if a log is
+    /// not accounted for. A crash may have come before their deletion was done, or taken their creation from `stored`.
+    pub fn load_after_crash(
+        &self,
+        stored: &ClusterImage,
+        image: &Arc<ClusterImage>,
+        deleted_topics: impl FnOnce() -> HashSet<TopicId>,
+        now_ms: i64,
+    ) {
         for topic in image.topics() {
             warn_of_unusable(image, &topic.name);
         }
@@ -38,6 +52,9 @@ impl ReplicaManager {
         for second in duplicates {
             self.resolve_duplicate(image, &second);
         }
+        let deleted_topics = LazyCell::new(deleted_topics);
+        let is_deleted =
+            |id: TopicId| image.topic_by_id(id).is_none() && deleted_topics.contains(&id);
         let (mut deleted, mut strays) = (Vec::new(), Vec::new());
         for log in self.logs.logs() {
             let topic_partition = log.topic_partition();
@@ -51,7 +68,9 @@ impl ReplicaManager {
                     %topic_partition,
                     "the partition on disk has no topic id and may belong to a deleted topic, setting its log aside"
                 );
-            } else if !lacks_id && self.belongs_here(stored, &log) {
+            } else if !lacks_id
+                && (self.belongs_here(stored, &log) || log.topic_id().is_some_and(is_deleted))
+            {
                 deleted.push(topic_partition.clone());
                 continue;
             } else {

@@ -1,5 +1,6 @@
 //! The metadata log as others read it: the committed records, and the snapshots that stand for what was before them.
 
+use std::collections::HashSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,9 +8,12 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use highwater_host::fs;
-use highwater_storage::{Log, StorageError};
+use highwater_replication::cluster::MetadataRecord;
+use highwater_storage::{Log, StorageError, TopicId};
 use tokio::sync::watch;
 
+use super::batch::{decode_batch, split_batches};
+use super::replica::READ_BYTES;
 use super::snapshot::{self, SnapshotId};
 use super::{History, MetadataError};
 
@@ -69,6 +73,30 @@ impl MetadataLog {
         let offset = self.log.set_high_watermark(offset);
         let changed = |known: &mut i64| std::mem::replace(known, offset) != offset;
         self.high_watermark.send_if_modified(changed);
+    }
+
+    /// The ids of the topics whose deletion is in the log, which a snapshot no longer tells. Reads the whole log.
+    ///
+    /// # Errors
+    /// When the log cannot be read.
+    pub fn deleted_topics(&self) -> Result<HashSet<TopicId>, MetadataError> {
+        let (mut deleted, end_offset) = (HashSet::new(), self.log.high_watermark());
+        let mut offset = self.log.log_start_offset();
+        while offset < end_offset {
+            let read = self.log.read_copy(offset, READ_BYTES, end_offset)?;
+            let batches = split_batches(&read.records, offset)?;
+            offset = batches
+                .last()
+                .map_or(end_offset, |(last, _)| last.next_offset());
+            for (header, batch) in &batches {
+                for record in decode_batch(header, batch)?.records {
+                    if let MetadataRecord::RemoveTopic(removed) = record {
+                        deleted.insert(TopicId(removed.topic_id));
+                    }
+                }
+            }
+        }
+        Ok(deleted)
     }
 
     /// The newest snapshot, if there is one. Reads the directory.

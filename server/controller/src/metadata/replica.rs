@@ -16,7 +16,7 @@ use super::snapshot::{self, Content, SnapshotId};
 use super::{History, MetadataError, MetadataLog, RECOVERY_HINT};
 
 /// Bytes of the log that are decoded at a time. Their records take ten times as much memory.
-const READ_BYTES: usize = 64 << 10;
+pub(super) const READ_BYTES: usize = 64 << 10;
 
 /// The metadata log with the image that it makes. Everything in the log is committed: a node writes to it only what
 /// cannot be taken back any more.

@@ -250,3 +250,24 @@ fn retention_moves_the_recovery_point_only_once_the_segments_are_gone_for_good()
     assert!(log.enforce_retention(NOW_MS).is_err());
     assert_eq!(log.recovery_point(), 0);
 }
+
+#[test]
+fn what_tells_a_start_that_a_log_was_deleted_is_on_disk() {
+    use highwater_host::testing::Syncs;
+
+    let root = tempfile::tempdir().unwrap();
+    let logs = start_manager(root.path(), &LogConfig::default());
+    let create = |topic| {
+        let name = TopicPartition::new(topic, 0);
+        (logs.get_or_create(&name, None, LogConfig::default(), NOW_MS)).unwrap()
+    };
+    let metadata = create(crate::types::CLUSTER_METADATA_TOPIC);
+    append(&metadata, &batch(0, 1)).unwrap();
+    logs.run_flush(0, NOW_MS);
+    assert_eq!(metadata.recovery_point(), 0);
+    let names = [create("t").topic_partition().clone()];
+    logs.run_flush(0, NOW_MS);
+    assert_eq!(metadata.recovery_point(), 1, "the topic's creation");
+    let synced = Syncs::during(|| assert!(logs.delete_all(&names, NOW_MS).is_empty()));
+    assert!(synced.contains(root.path()), "the rename");
+}

@@ -568,3 +568,16 @@ fn the_log_of_a_deleted_topic_is_only_set_aside_if_its_topic_id_cannot_be_read()
         assert!(disks.has("a", |name| name.ends_with(suffix)), "{suffix}");
     }
 }
+
+#[test]
+fn a_log_that_no_image_knows_is_deleted_only_if_its_topic_was() {
+    for (deleted, suffix) in [(77, "-delete"), (78, "-stray")] {
+        let disks = Disks(tempfile::tempdir().expect("a directory"));
+        disks.put("a", TopicId(Uuid::from_u128(77)), 3);
+        let logs = Arc::new(disks.open(&["a"]));
+        let replicas = ReplicaManager::new(B1, logs, LogDefaults::default());
+        let deleted = || [TopicId(Uuid::from_u128(deleted))].into();
+        replicas.load_after_crash(&image(&[]), &image(&[]), deleted, clock::now_ms());
+        assert!(disks.has("a", |name| name.ends_with(suffix)), "{suffix}");
+    }
+}

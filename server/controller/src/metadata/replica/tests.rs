@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use highwater_replication::cluster::records::{FeatureLevelRecord, TopicRecord};
+use highwater_replication::cluster::records::{FeatureLevelRecord, RemoveTopicRecord, TopicRecord};
 use highwater_replication::cluster::{ClusterImage, MetadataRecord};
 use highwater_storage::{LogManager, LogManagerSettings};
 use uuid::Uuid;
@@ -74,6 +74,20 @@ fn what_was_appended_is_in_the_image_and_in_the_log() {
     let image = replica.image().clone();
     drop(replica);
     assert_eq!(**open(dir.path()).image(), *image);
+}
+
+#[test]
+fn the_log_tells_which_topics_were_deleted() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut replica = open(dir.path());
+    let created = batches(&replica, 3, &["a", "b"]);
+    replica.append(&created, 3, NOW_MS).expect("appended");
+    let id = replica.image().topic("a").expect("created").id;
+    let records = [RemoveTopicRecord { topic_id: id.0 }.into()];
+    let deleted = data_batch(&records, 3, 3, NOW_MS).expect("a batch");
+    replica.append(&deleted, 3, NOW_MS).expect("appended");
+    let found = replica.metadata_log().deleted_topics().expect("read");
+    assert_eq!(Vec::from_iter(found), [id]);
 }
 
 #[test]

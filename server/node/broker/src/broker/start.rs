@@ -208,9 +208,18 @@ impl RunningBroker {
         broker.enter(Stage::Recovering);
         broker.authorizer.on_metadata_loaded();
         warn_of_outranked_settings(&broker.config, &image);
-        broker.replicas.load(stored, &image, now_ms());
         if has_crashed {
+            let deleted_topics = || {
+                let deleted = broker.controller.metadata_log().deleted_topics();
+                deleted.unwrap_or_else(|error| {
+                    tracing::warn!(%error, "cannot read which topics were deleted; their logs are only set aside");
+                    Default::default()
+                })
+            };
+            (broker.replicas).load_after_crash(stored, &image, deleted_topics, now_ms());
             broker.replicas.warn_of_unsynced_leaders(stored);
+        } else {
+            broker.replicas.load(stored, &image, now_ms());
         }
         broker.share_coordinator.on_start(&image, id);
         broker.groups.on_start(&image, id);

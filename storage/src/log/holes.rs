@@ -6,6 +6,7 @@
 //! | between two segments | a gap that [compaction has not left](super::gaps), or a time index without its batches |
 //! | before the first segment | `leader-epoch-checkpoint`, which retention trims before it deletes |
 //! | all that follows the recovery point of a clean shutdown | its being there: it is from another time, and may be of another history |
+//! | the whole log | a damaged list of its holes |
 //!
 //! A log with holes can be read and appended to. They stay known, also over a restart, until it is truncated there or
 //! they are [accepted](Log::accept_holes_below).
@@ -20,6 +21,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use highwater_host::fs;
+use rustix::io::Errno;
 
 use super::Log;
 use super::gaps::{Gaps, format_ranges, parse_range};
@@ -192,27 +194,39 @@ fn first_epoch_offset(dir: &Path) -> Result<Option<i64>, StorageError> {
     }
 }
 
-/// The offset ranges in the `holes` file of `dir`. Fails if it is damaged: a replica that forgot a hole would count as
-/// in sync without those records.
-fn read_holes(dir: &Path) -> Result<Vec<Range<i64>>, StorageError> {
+/// The offset ranges in the `holes` file of `dir`. If that is damaged, all the `offsets` of the log are doubtful: a
+/// replica that forgot a hole would count as in sync without those records.
+fn read_holes(dir: &Path, offsets: Range<i64>) -> Result<Vec<Range<i64>>, StorageError> {
     let path = dir.join(HOLES);
-    let holes = read_sealed(&path, |text| text.split('\n').map(parse_range).collect())?;
-    let reason = "the file does not say which records this replica has lost. Move the partition's folder away to have \
-                  it copied from the leader, or remove this file to continue with the records that are here";
-    holes.ok_or_else(|| StorageError::corrupt(path, reason))
+    let holes = match read_sealed(&path, |text| text.split('\n').map(parse_range).collect()) {
+        Err(StorageError::Io { source, .. })
+            if Errno::from_io_error(&source) == Some(Errno::IO) =>
+        {
+            None
+        }
+        holes => holes?,
+    };
+    Ok(holes.unwrap_or_else(|| {
+        tracing::warn!(
+            file = %path.display(),
+            "the list of the log's holes is damaged, so the whole log counts as one; a follower copies it again"
+        );
+        vec![offsets]
+    }))
 }
 
 /// Merges the holes (offset ranges that the log has lost) that this start has `found` with those in the `holes` file,
-/// logs each, rewrites the file and returns them in order. `end_offset` is the log end offset.
+/// logs each, rewrites the file and returns them in order. The log has the `offsets`.
 pub(super) fn remember_holes(
     topic_partition: &TopicPartition,
     dir: &Path,
     listing: &Listing,
     mut found: Vec<Range<i64>>,
-    end_offset: i64,
+    offsets: Range<i64>,
 ) -> Result<Vec<Range<i64>>, StorageError> {
     if listing.has_holes {
-        found.extend(read_holes(dir)?);
+        let end_offset = offsets.end;
+        found.extend(read_holes(dir, offsets)?);
         found.retain(|hole| (0..end_offset).contains(&hole.start));
     }
     found.sort_by_key(|hole| (hole.start, hole.end));

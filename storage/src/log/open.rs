@@ -163,7 +163,7 @@ impl OpenLog {
             &dir,
             &listing,
             holes,
-            tail.next_offset,
+            (evidence.log_start_offset).max(extents[0].start)..tail.next_offset,
         )?;
         if !holes.is_empty() {
             self.log_dir.note_lost_records(&self.topic_partition);

@@ -91,7 +91,7 @@ fn the_holes() {
     let (dir, name) = (fixture.dir(), log.topic_partition());
     let remember = |found| {
         let listing = Listing::of(&dir).expect("listed");
-        remember_holes(name, &dir, &listing, found, 100).ok()
+        remember_holes(name, &dir, &listing, found, 0..100).ok()
     };
     remember(vec![3..6, 20..42]);
     assert_no_flip_is_believed(&dir.join(HOLES), || remember(Vec::new()));

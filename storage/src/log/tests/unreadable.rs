@@ -215,19 +215,28 @@ fn without_readable_recovery_points_no_shutdown_is_clean_and_no_tail_is_dropped(
 }
 
 #[test]
-fn a_log_whose_list_of_holes_is_damaged_stays_offline_and_keeps_the_list() {
-    for text in ["3 6\n", "3 ?\n", ""] {
+fn a_log_whose_list_of_holes_is_damaged_is_doubtful_throughout() {
+    for (text, is_readable) in [
+        ("2 3\n", true),
+        ("2 ?\n", true),
+        ("", true),
+        ("2 3\n", false),
+    ] {
         let (root, name) = stored(true);
         let path = root.path().join("t-0/holes");
         std::fs::write(&path, text).expect("written");
-        let logs = start_manager(root.path(), &LogConfig::default());
-        let hole = logs.get(&name).map(|log| log.first_hole());
-        assert_eq!(hole, (text == "3 6\n").then_some(Some(3..6)));
-        let kept = std::fs::read_to_string(path).expect("kept");
-        match hole {
-            // It has gained a checksum.
-            Some(_) => assert_eq!(kept.trim_end(), "3 6"),
-            None => assert_eq!(kept, text),
+        let disk = highwater_host::testing::BadBlocks::new();
+        let _entered = highwater_host::enter(disk.clone());
+        if !is_readable {
+            disk.add(&path, 0).expect("there");
+        }
+        for _ in 0..2 {
+            let logs = start_manager(root.path(), &LogConfig::default());
+            let log = logs.get(&name).expect("online");
+            let all = log.log_start_offset()..log.log_end_offset();
+            assert_eq!(read_all(&log, all.start).len() as i64, all.end - all.start);
+            let is_sound = is_readable && text == "2 3\n";
+            assert_eq!(log.first_hole(), Some(if is_sound { 2..3 } else { all }));
         }
     }
 }

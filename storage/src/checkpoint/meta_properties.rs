@@ -1,4 +1,7 @@
 //! `meta.properties` in a log directory: which cluster and node it belongs to.
+//!
+//! A single broker has nobody who would refuse a damaged `cluster.id`, so a comment has its checksum. Operators edit
+//! the file too. An id that does not match is therefore damaged only if one other byte in the file would make it match.
 
 use std::path::Path;
 
@@ -7,6 +10,10 @@ use crate::errors::StorageError;
 use crate::types::TopicId;
 
 pub(crate) const META_PROPERTIES: &str = "meta.properties";
+/// The key of the comment with the CRC-32C of the cluster id.
+const CHECKSUM: &str = "#checksum";
+/// How far into the file a damaged byte is looked for. An ordinary file is shorter.
+const SEARCHED_BYTES: usize = 256;
 
 /// What `meta.properties` says.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,7 +31,7 @@ impl MetaProperties {
     /// from ZooKeeper keeps it.
     ///
     /// # Errors
-    /// [`StorageError::Corrupt`] when a field is missing or wrong, or the version is unknown.
+    /// [`StorageError::Corrupt`] when a field is missing, wrong or damaged, or the version is unknown.
     pub fn read(log_dir: &Path) -> Result<Option<Self>, StorageError> {
         let path = log_dir.join(META_PROPERTIES);
         // A read error may be that of a dead disk, which the node can start without. Damage would keep it from starting.
@@ -41,6 +48,12 @@ impl MetaProperties {
             "1" => "node.id",
             _ => return Err(bad("version")),
         };
+        if let Some(written) = cluster_id_before_damage(&text) {
+            let reason = format!(
+                "cluster.id is damaged: it was written as {written}. If you have changed it, delete the line {CHECKSUM}"
+            );
+            return Err(StorageError::corrupt(&path, reason));
+        }
         Ok(Some(Self {
             cluster_id: field("cluster.id")?,
             node_id: field(node_id)?.trim().parse().map_err(|_| bad(node_id))?,
@@ -61,16 +74,24 @@ impl MetaProperties {
             && escaped_value(&text, "broker.id").is_some()
     }
 
+    /// Whether `log_dir` has a readable `meta.properties` whose cluster id has a checksum that matches.
+    #[must_use]
+    pub fn has_checksum(log_dir: &Path) -> bool {
+        let text = read_text(&log_dir.join(META_PROPERTIES)).ok().flatten();
+        text.is_some_and(|text| checked_cluster_id(&text).is_some())
+    }
+
     /// Writes `meta.properties` in `log_dir`, durably.
     ///
     /// # Errors
     /// When the file cannot be written.
     pub fn write(&self, log_dir: &Path) -> Result<(), StorageError> {
+        let cluster_id = escape(&self.cluster_id);
         let text = format!(
-            "version=1\ncluster.id={}\nnode.id={}\ndirectory.id={}\n",
-            escape(&self.cluster_id),
+            "version=1\ncluster.id={cluster_id}\nnode.id={}\ndirectory.id={}\n{CHECKSUM}={:08x}\n",
             self.node_id,
-            self.directory_id
+            self.directory_id,
+            crc32c::crc32c(cluster_id.as_bytes())
         );
         write_atomically(
             log_dir,
@@ -87,6 +108,32 @@ fn escaped_value<'a>(text: &'a str, name: &str) -> Option<&'a str> {
         let (key, value) = line.split_once('=')?;
         (key.trim() == name).then(|| value.trim_ascii_start())
     })
+}
+
+/// The cluster id in `text`, with its escapes, if it has a checksum that matches.
+fn checked_cluster_id(text: &str) -> Option<&str> {
+    let checksum = u32::from_str_radix(escaped_value(text, CHECKSUM)?.trim(), 16).ok()?;
+    escaped_value(text, "cluster.id").filter(|id| crc32c::crc32c(id.as_bytes()) == checksum)
+}
+
+/// The cluster id that `text` had before one of its bytes changed, if that is another than it has now.
+fn cluster_id_before_damage(text: &str) -> Option<String> {
+    if escaped_value(text, CHECKSUM).is_none() || checked_cluster_id(text).is_some() {
+        return None;
+    }
+    let (now, mut bytes) = (escaped_value(text, "cluster.id"), text.as_bytes().to_vec());
+    for (at, found) in text.bytes().enumerate().take(SEARCHED_BYTES) {
+        // Only ASCII is written.
+        for byte in 0..0x80 {
+            bytes[at] = byte;
+            let id = str::from_utf8(&bytes).ok().and_then(checked_cluster_id);
+            if id.is_some() && id != now {
+                return id.map(str::to_owned);
+            }
+        }
+        bytes[at] = found;
+    }
+    None
 }
 
 /// Escapes a value for a Java properties file. A cluster id can be any text, and Kafka reads the file as Latin-1, so
@@ -142,6 +189,56 @@ mod tests {
             MetaProperties::read(dir.path()).expect("read"),
             Some(properties)
         );
+    }
+
+    fn written(dir: &Path, cluster_id: &str) -> String {
+        let properties = MetaProperties {
+            cluster_id: cluster_id.to_owned(),
+            node_id: 7,
+            directory_id: TopicId::random(),
+        };
+        properties.write(dir).expect("written");
+        std::fs::read_to_string(dir.join(META_PROPERTIES)).expect("read")
+    }
+
+    #[test]
+    fn no_flipped_bit_changes_the_cluster_id() {
+        // One bit turns some of these into white space, or into the end of a line.
+        const ID: &str = "0LJg3nShT-eMCtK--X86sM";
+        let dir = tempfile::tempdir().expect("a directory");
+        let sound = written(dir.path(), ID).into_bytes();
+        for bit in 0..8 * sound.len() {
+            let mut bytes = sound.clone();
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            std::fs::write(dir.path().join(META_PROPERTIES), bytes).expect("written");
+            match MetaProperties::read(dir.path()) {
+                Ok(found) => assert_eq!(found.expect("there").cluster_id, ID, "bit {bit}"),
+                Err(error) => assert!(matches!(error, StorageError::Corrupt { .. }), "{error}"),
+            }
+        }
+    }
+
+    #[test]
+    fn an_edited_file_is_believed_and_a_damaged_one_tells_its_id() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let text = written(dir.path(), "first");
+        assert!(MetaProperties::has_checksum(dir.path()));
+        let read_with = |from, to| {
+            let path = dir.path().join(META_PROPERTIES);
+            std::fs::write(path, text.replace(from, to)).expect("written");
+            MetaProperties::read(dir.path()).map(|found| found.expect("there"))
+        };
+        assert_eq!(
+            read_with("node.id=7", "node.id=6").expect("read").node_id,
+            6
+        );
+        assert_eq!(
+            read_with("first", "other").expect("read").cluster_id,
+            "other"
+        );
+        assert!(!MetaProperties::has_checksum(dir.path()));
+        let error = read_with("first", "fisst").expect_err("damaged");
+        assert!(error.to_string().contains("written as first"), "{error}");
     }
 
     #[test]

@@ -237,11 +237,18 @@ fn refused(dir: &Path, reason: String) -> LogDirError {
     }
 }
 
-/// Rewrites a `meta.properties` of earlier Kafka as version 1 with a directory id, and returns what `dir` has then.
+/// Rewrites a `meta.properties` of earlier Kafka as version 1 with a directory id, and gives one without
+/// a checksum that. Returns what `dir` has then.
 fn bring_up_to_date(dir: &Path, mut found: MetaProperties) -> Result<MetaProperties, StorageError> {
     if found.directory_id.is_zero() {
         found.directory_id = TopicId::random();
     } else if !MetaProperties::has_version_0(dir) {
+        // A full disk must not keep the node from starting.
+        if !MetaProperties::has_checksum(dir)
+            && let Err(error) = found.write(dir)
+        {
+            tracing::warn!(%error, "cannot add a checksum to meta.properties");
+        }
         return Ok(found);
     }
     found.write(dir)?;

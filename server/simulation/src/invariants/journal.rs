@@ -18,14 +18,28 @@ pub(super) struct Copied {
     pub(super) batch: Arc<Batch>,
 }
 
+/// What the journal says of one log.
+#[derive(Default)]
+struct Entries {
+    copied: Vec<Copied>,
+    /// The topic id and the offset of the last entry that says how far the log is synced.
+    synced: Option<(u128, i64)>,
+}
+
 /// Judges the journal of the log in `dir`, which a truncation or a compaction has left with `contents`: a replay
 /// would find nothing that the log has given up.
 pub(super) fn check(dir: &Path, topic_id: u128, contents: &Contents) -> Verdict {
     let read = |path: &Path| std::fs::read(path).ok();
-    let copies = batches_of(dir, read).into_iter();
-    for Copied { batch, .. } in copies.filter(|copy| copy.topic_id == topic_id) {
+    let Entries { copied, synced } = entries_of(dir, read);
+    ensure!(
+        synced.is_none_or(|(id, offset)| id != topic_id || offset <= contents.end_offset),
+        ONLY_CURRENT,
+        "the journal has {synced:?} as synced, beyond the end of {}",
+        dir.display()
+    );
+    for Copied { batch, .. } in copied.iter().filter(|copy| copy.topic_id == topic_id) {
         ensure!(
-            contents.covers(&batch, true),
+            contents.covers(batch, true),
             ONLY_CURRENT,
             "the journal still has {batch:?}, which has left {}",
             dir.display()
@@ -47,13 +61,17 @@ pub(super) fn check(dir: &Path, topic_id: u128, contents: &Contents) -> Verdict 
 
 /// The batches that no cut has removed for the log in `dir`, oldest first. `read` gives the bytes of a file.
 pub(super) fn batches_of(dir: &Path, read: impl Fn(&Path) -> Option<Vec<u8>>) -> Vec<Copied> {
+    entries_of(dir, read).copied
+}
+
+fn entries_of(dir: &Path, read: impl Fn(&Path) -> Option<Vec<u8>>) -> Entries {
     let (Some(log_dir), Some(name)) = (dir.parent(), dir.file_name()) else {
-        return Vec::new();
+        return Entries::default();
     };
     let files = files(log_dir).filter_map(|(id, path)| Some((id, read(&path)?)));
     let mut rounds = Vec::from_iter(files.flat_map(|(id, bytes)| rounds(id, bytes.into())));
     rounds.sort_by_key(|(number, _)| *number);
-    let mut copied: Vec<Copied> = Vec::new();
+    let (mut copied, mut synced) = (Vec::<Copied>::new(), None::<(u128, i64)>);
     for (_, mut entries) in rounds {
         while entries.has_remaining() {
             let topic_len = entries.get_u16().into();
@@ -62,9 +80,19 @@ pub(super) fn batches_of(dir: &Path, read: impl Fn(&Path) -> Option<Vec<u8>>) ->
             let (offset, len) = (entries.get_i64(), entries.get_u32() as usize);
             if len == 0 {
                 copied.retain(|it| !is_own || it.batch.last_offset() < offset);
+                if is_own {
+                    synced = synced.map(|(id, end)| (id, end.min(offset)));
+                }
                 continue;
             }
-            let (topic_id, segment_base_offset) = (entries.get_u128(), entries.get_i64());
+            let topic_id = entries.get_u128();
+            if len == u32::MAX as usize {
+                if is_own {
+                    synced = Some((topic_id, offset));
+                }
+                continue;
+            }
+            let segment_base_offset = entries.get_i64();
             let mut position = entries.get_u32() as usize;
             entries.advance(12);
             let bytes = entries.split_to(len);
@@ -84,7 +112,7 @@ pub(super) fn batches_of(dir: &Path, read: impl Fn(&Path) -> Option<Vec<u8>>) ->
             }
         }
     }
-    copied
+    Entries { copied, synced }
 }
 
 fn files(log_dir: &Path) -> impl Iterator<Item = (u64, PathBuf)> {

@@ -253,11 +253,17 @@ impl Partition {
             ..
         } = request;
         let log = self.log();
-        Ok(if request.may_wait {
-            Some(log.read_from_disk(fetch_offset, max_bytes, upper_bound, at_least_one_batch)?)
-        } else {
-            log.read_if_resident(fetch_offset, max_bytes, upper_bound, at_least_one_batch)?
-        })
+        if request.may_wait {
+            let read = log.read_from_disk(fetch_offset, max_bytes, upper_bound, at_least_one_batch);
+            return Ok(Some(read?));
+        }
+        let read =
+            log.read_if_resident(fetch_offset, max_bytes, upper_bound, at_least_one_batch)?;
+        // A consumer that waits for a repair would otherwise be sent to the disk with each fetch, and answered at once.
+        if read.is_none() && request.isolation != ReadIsolation::LogEnd {
+            self.check_not_being_repaired(fetch_offset)?;
+        }
+        Ok(read)
     }
 
     /// The bytes of the batches from `first_offset` up to `end_offset`, for a fetch that waits for

@@ -65,6 +65,7 @@ pub(super) struct DamageList {
     entries: Mutex<BTreeMap<i64, DamagedBatches>>,
     is_any: AtomicBool,
     on_found: Callback,
+    on_settled: Callback,
 }
 
 impl DamageList {
@@ -74,8 +75,12 @@ impl DamageList {
 
     fn change<T>(&self, change: impl FnOnce(&mut BTreeMap<i64, DamagedBatches>) -> T) -> T {
         let mut entries = self.entries.lock();
+        let before = entries.len();
         let result = change(&mut entries);
         self.is_any.store(!entries.is_empty(), Ordering::Release);
+        if entries.len() < before {
+            self.on_settled.call();
+        }
         result
     }
 }
@@ -97,6 +102,12 @@ impl Log {
         if self.damage.is_any() {
             self.damage.on_found.call();
         }
+    }
+
+    /// Registers `callback` to be called whenever known damage is gone, or its [copies](Self::note_copies) change. It
+    /// replaces any earlier callback, and may run under the log's locks.
+    pub fn on_damage_settled(&self, callback: impl Fn() + Send + 'static) {
+        self.damage.on_settled.set(callback);
     }
 
     /// The damage that reads have found and that is not repaired, in order of offsets. Does not touch the disk.
@@ -133,8 +144,10 @@ impl Log {
 
     /// Records what the other replicas have of the damage that begins at `offset`.
     pub fn note_copies(&self, offset: i64, copies: Copies) {
-        if let Some(damage) = self.damage.entries.lock().get_mut(&offset) {
-            damage.copies = copies;
+        if let Some(damage) = self.damage.entries.lock().get_mut(&offset)
+            && std::mem::replace(&mut damage.copies, copies) != copies
+        {
+            self.damage.on_settled.call();
         }
     }
 

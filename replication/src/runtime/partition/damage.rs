@@ -1,13 +1,19 @@
 //! What readers and operators see of damaged batches. [`repairs`](crate::runtime::repairs) mends them.
+//!
+//! A consumer waits at damage for as long as another replica may have a copy, also one that is down, just as it waits
+//! for a leader. An error would end the loops of some clients, and make others skip records that are not lost.
+
+use std::sync::Arc;
 
 use highwater_host::clock;
 use highwater_storage::log::{Copies, DamagedBatches};
 use highwater_storage::{ReadError, StorageError};
 use thiserror::Error;
+use tokio::sync::Notify;
 
 use super::role::Partition;
 use crate::runtime::error::PartitionError;
-use crate::runtime::read::{PartitionRead, PartitionReadRequest};
+use crate::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
 
 /// Why damaged batches were not given up.
 #[derive(Debug, Error)]
@@ -35,8 +41,45 @@ impl Partition {
         Ok(PartitionRead { removals, ..read? })
     }
 
-    /// Lets a consumer try again after `error` if that is about damage which another replica may mend. Clients do not
-    /// retry after CORRUPT_MESSAGE.
+    /// Whether another replica may have a sound copy of `damage`.
+    fn may_be_repaired(&self, damage: &DamagedBatches) -> bool {
+        self.view.load().replicas.len() > 1
+            && !matches!(damage.copies, Copies::None | Copies::Later(_))
+    }
+
+    /// Fails if known damage that may be repaired hides `offset`. Does not touch the disk.
+    pub(in crate::runtime) fn check_not_being_repaired(
+        &self,
+        offset: i64,
+    ) -> Result<(), ReadError> {
+        let mut damage = self.log.damage().into_iter();
+        let found = damage.find(|it| it.offsets.contains(&offset) && self.may_be_repaired(it));
+        found.map_or(Ok(()), |it| Err(it.into()))
+    }
+
+    /// What a consumer gets while its next batch is [being repaired](PartitionError::BeingRepaired): no records, with
+    /// offsets which show that there are more. The [high watermark's watch](Self::high_watermark_watch) wakes it.
+    pub fn withheld(&self, isolation: ReadIsolation) -> PartitionRead {
+        PartitionRead {
+            aborted_transactions: (isolation == ReadIsolation::LastStable).then(Vec::new),
+            ..self.nothing_read()
+        }
+    }
+
+    /// Waits until a read that has met damage may succeed, or fail for good. Returns false at once if nothing is being
+    /// repaired.
+    pub async fn wait_for_repair(&self) -> bool {
+        let notify = Arc::new(Notify::new());
+        let _waiting = (self.high_watermark_watch()).register(i64::MAX, Arc::clone(&notify));
+        let is_awaited = self.log.damage().iter().any(|it| self.may_be_repaired(it));
+        if is_awaited {
+            notify.notified().await;
+        }
+        is_awaited
+    }
+
+    /// Lets a consumer wait after `error` if that is about damage which another replica may mend. Clients do not retry
+    /// after CORRUPT_MESSAGE.
     pub(in crate::runtime) fn unless_repairable(
         &self,
         error: PartitionError,
@@ -46,7 +89,7 @@ impl Partition {
             let mut damage = self.log.damage().into_iter();
             self.view.load().replicas.len() == 1
                 || (damage.find(|it| it.offsets.end > offset))
-                    .is_some_and(|it| matches!(it.copies, Copies::None | Copies::Later(_)))
+                    .is_some_and(|it| !self.may_be_repaired(&it))
         };
         match error {
             PartitionError::Read(ReadError::CorruptMessage(damage)) if !is_final() => {

@@ -27,7 +27,10 @@ impl Partition {
     ) -> Result<PartitionRead, PartitionError> {
         let view = self.view.load();
         let follows = view.role == RoleView::Follower && view.leader.is_some();
-        let would_wait = || request.fetch_offset >= self.upper_bound(request.isolation);
+        let would_wait = || {
+            request.fetch_offset >= self.upper_bound(request.isolation)
+                || self.check_not_being_repaired(request.fetch_offset).is_err()
+        };
         let sends_away = follows
             && (self.context.is_cut_off_from(view.leader)
                 || (self.is_out_of_sync(&view) && would_wait()));

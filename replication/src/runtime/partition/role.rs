@@ -159,6 +159,8 @@ impl Partition {
             &partition.flush_watch,
         ]
         .map(Arc::clone);
+        let consumers = Arc::clone(&partition.high_watermark_watch);
+        (partition.log).on_damage_settled(move || consumers.wake_all());
         (partition.log).on_shortened(move || readers.iter().for_each(|watch| watch.wake_all()));
         partition
     }

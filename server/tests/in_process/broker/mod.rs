@@ -5,6 +5,7 @@ mod follower_turns;
 mod idle_partitions;
 mod leaders;
 mod limits;
+mod repairs;
 mod stored_settings;
 
 use crate::client::{Client, PATIENCE_MS, text};

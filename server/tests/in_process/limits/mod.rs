@@ -99,7 +99,7 @@ impl Node {
         created.topic_id
     }
 
-    fn configure(&self, resource_type: i8, name: &str, settings: &[(&str, &str)]) {
+    pub(crate) fn configure(&self, resource_type: i8, name: &str, settings: &[(&str, &str)]) {
         use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
         let settings = settings.iter().map(|(key, value)| {
             AlterableConfig::default()

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use highwater_contents::fetched::replay::{BY_TOPIC_ID, Leader};
+use highwater_diagnosis::transport::unobserved;
 use highwater_records::api::produce::conditional::{self, Condition};
 use highwater_replication::cluster::ClusterImage;
 use highwater_storage::BrokerId;
@@ -77,7 +78,7 @@ impl PartitionLeader<'_> {
 
     /// Sends a fetch that names only this partition. An error of the whole request is returned as the partition's.
     pub async fn fetch(self, request: FetchRequest) -> Result<PartitionData, NoResponse> {
-        let response = self.call(BY_TOPIC_ID, request).await?;
+        let response = self.call(BY_TOPIC_ID, unobserved(request)).await?;
         match response.error_code {
             0 => first(first(response.responses)?.partitions),
             code => Ok(PartitionData::default().with_error_code(code)),

@@ -11,6 +11,8 @@ use highwater_diagnosis::lag::{decode_numbers, encode_numbers};
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_network::RequestContext;
+use highwater_replication::runtime::error::PartitionError;
+use highwater_replication::runtime::partition::Partition;
 use highwater_replication::runtime::read::{OffsetQuery, ReadIsolation};
 use highwater_wire::messages::list_offsets_request::ListOffsetsPartition;
 use highwater_wire::messages::list_offsets_response::{
@@ -19,9 +21,10 @@ use highwater_wire::messages::list_offsets_response::{
 use highwater_wire::messages::{ListOffsetsRequest, ListOffsetsResponse, Opaque};
 use highwater_wire::{Reply, ResponseBody};
 use kafka_protocol::ResponseError;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::partitions::{self, leader_epoch};
+use super::pending::deadline_after;
 use crate::part::RecordsPart;
 use crate::readers::waiting::search_deadline;
 use crate::readers::{Connection, Met};
@@ -41,6 +44,23 @@ const READ_COMMITTED: i8 = 1;
 /// The first version whose clients know OFFSET_NOT_AVAILABLE; earlier ones look for the leader again.
 const OFFSET_NOT_AVAILABLE_FROM: i16 = 5;
 
+/// A search waits so long for a repair, or for the request's timeout if that is less. It is longer than finding out that no
+/// replica has a copy takes, and shorter than clients wait for a response.
+const REPAIR_WAIT_MS: i32 = 5000;
+
+/// Why a partition has no answer.
+enum Unanswered {
+    Refused(ResponseError),
+    /// A batch that the search needs is being repaired.
+    Repairing(Arc<Partition>),
+}
+
+impl From<ResponseError> for Unanswered {
+    fn from(error: ResponseError) -> Self {
+        Self::Refused(error)
+    }
+}
+
 /// Handles a ListOffsets request. The start and the end of a log are answered at once. A request with any other query
 /// may read from disk, and so is answered on a blocking thread.
 pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ListOffsetsRequest) -> Reply {
@@ -58,28 +78,52 @@ pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ListOffset
             )
     };
     if partitions.into_iter().all(known) {
-        return Reply::Ready(ctx.encode(&answer(part, ctx, &request)));
+        return Reply::Ready(ctx.encode(&answer(part, ctx, &request).0));
     }
-    let (part, ctx) = (Arc::clone(part), ctx.clone());
-    Reply::Parked(Box::pin(async move {
-        let records = Arc::clone(&part);
-        let looked_up = part
-            .lookups
-            .run(move || ctx.encode(&answer(&records, &ctx, &request)));
-        looked_up.await.unwrap_or_else(|error| {
-            tracing::error!(%error, "the offset lookup for a ListOffsets request failed");
-            ResponseBody::unencodable()
-        })
-    }))
+    Reply::Parked(Box::pin(search(Arc::clone(part), ctx.clone(), request)))
+}
+
+/// Answers `request` on a blocking thread, and again whenever a repair that it needs has made progress.
+async fn search(
+    part: Arc<RecordsPart>,
+    ctx: RequestContext,
+    request: ListOffsetsRequest,
+) -> ResponseBody {
+    let deadline = deadline_after(match request.timeout_ms {
+        timeout_ms @ 1..REPAIR_WAIT_MS => timeout_ms,
+        _ => REPAIR_WAIT_MS,
+    });
+    let (request, mut is_last_try) = (Arc::new(request), false);
+    loop {
+        let (records, asker, request) = (Arc::clone(&part), ctx.clone(), Arc::clone(&request));
+        let looked_up = part.lookups.run(move || {
+            let (response, repairing) = answer(&records, &asker, &request);
+            (asker.encode(&response), repairing)
+        });
+        let (response, partition) = match looked_up.await {
+            Ok((response, Some(partition))) if !is_last_try => (response, partition),
+            Ok((response, _)) => return response,
+            Err(error) => {
+                tracing::error!(%error, "the offset lookup for a ListOffsets request failed");
+                return ResponseBody::unencodable();
+            }
+        };
+        let repaired = timeout_at(deadline, partition.wait_for_repair());
+        match part.stop.until_set(ctx.session.long_poll(repaired)).await {
+            Some(Some(Ok(has_waited))) => is_last_try = !has_waited,
+            _ => return response,
+        }
+    }
 }
 
 /// Looks up every partition of `request`, and builds the response. A partition that is named twice gets
-/// `INVALID_REQUEST`. A search by timestamp may block on the disk.
+/// `INVALID_REQUEST`. A search by timestamp may block on the disk. Also returns a partition, if any, that may have an
+/// answer after a repair.
 fn answer(
     part: &RecordsPart,
     ctx: &RequestContext,
     request: &ListOffsetsRequest,
-) -> ListOffsetsResponse {
+) -> (ListOffsetsResponse, Option<Arc<Partition>>) {
     let mut seen = HashSet::new();
     let names = request.topics.iter();
     let keys = names.flat_map(|topic| {
@@ -89,19 +133,28 @@ fn answer(
             .map(|p| (&topic.name, p.partition_index))
     });
     let duplicates: HashSet<_> = keys.filter(|key| !seen.insert(*key)).collect();
-    let deadline = search_deadline();
+    let (deadline, mut repairing) = (search_deadline(), None);
     let topics = request.topics.iter().map(|topic| {
         let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
         let partitions = topic.partitions.iter().map(|partition| {
             let result = if let Err(error) = allowed {
-                Err(error)
+                Err(error.into())
             } else if duplicates.contains(&(&topic.name, partition.partition_index)) {
-                Err(ResponseError::InvalidRequest)
+                Err(ResponseError::InvalidRequest.into())
             } else {
                 look_up(part, ctx, request, &topic.name, partition, deadline)
             };
-            result.unwrap_or_else(|error| {
-                ctx.refuse(error, About::topic(&topic.name), "");
+            result.unwrap_or_else(|unanswered| {
+                let error = match unanswered {
+                    Unanswered::Refused(error) => {
+                        ctx.refuse(error, About::topic(&topic.name), "");
+                        error
+                    }
+                    Unanswered::Repairing(partition) => {
+                        repairing = Some(partition);
+                        not_available(ctx.api_version)
+                    }
+                };
                 ListOffsetsPartitionResponse {
                     error_code: error.code(),
                     ..not_found(partition.partition_index)
@@ -113,9 +166,19 @@ fn answer(
             partitions: partitions.collect(),
         }
     });
-    ListOffsetsResponse {
+    let response = ListOffsetsResponse {
         topics: topics.collect(),
         ..Default::default()
+    };
+    (response, repairing)
+}
+
+/// The error after which a client of this `version` asks again.
+fn not_available(version: i16) -> ResponseError {
+    if version < OFFSET_NOT_AVAILABLE_FROM {
+        ResponseError::LeaderNotAvailable
+    } else {
+        ResponseError::OffsetNotAvailable
     }
 }
 
@@ -136,7 +199,7 @@ fn look_up(
     topic: &str,
     asked: &ListOffsetsPartition,
     deadline: Instant,
-) -> Result<ListOffsetsPartitionResponse, ResponseError> {
+) -> Result<ListOffsetsPartitionResponse, Unanswered> {
     let query = query(asked.timestamp, ctx.api_version)?;
     let partition = partitions::by_name(part, topic, asked.partition_index)?;
     let epoch = leader_epoch(asked.current_leader_epoch);
@@ -150,6 +213,9 @@ fn look_up(
         Some(query) => partition.list_offset(query, isolation, epoch, leader_only),
         None => partition.check_served(epoch, leader_only).map(|()| None),
     };
+    if let Err(PartitionError::BeingRepaired(_)) = found {
+        return Err(Unanswered::Repairing(partition));
+    }
     let found = found.inspect_err(|error| {
         let topic_partition = partition.topic_partition();
         let now_ms = clock::now_ms();
@@ -158,9 +224,7 @@ fn look_up(
             .on_partition_error(error, topic_partition, &who, now_ms);
     });
     let found = found.map_err(|error| match error.error_code() {
-        ResponseError::OffsetNotAvailable if ctx.api_version < OFFSET_NOT_AVAILABLE_FROM => {
-            ResponseError::LeaderNotAvailable
-        }
+        ResponseError::OffsetNotAvailable => not_available(ctx.api_version),
         error => error,
     })?;
     let mut response = not_found(asked.partition_index);

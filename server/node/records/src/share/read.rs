@@ -35,7 +35,7 @@ pub(crate) struct Reading {
 pub(crate) enum Delivery {
     /// The whole batches from the first acquired offset to the last.
     Records(Bytes, Vec<Acquired>),
-    /// Nothing is available, or the share partition still loads.
+    /// Nothing is available, the next batch is being repaired, or the share partition still loads.
     Nothing,
     /// Another fetch was quicker, or all that was read is archived. There may be more.
     Missed,
@@ -186,6 +186,7 @@ impl LedPartition {
                 Err(error) if error.error_code() == ResponseError::OffsetOutOfRange => {
                     return Ok(Found::Nothing);
                 }
+                Err(PartitionError::BeingRepaired(_)) => return Ok(Found::Nothing),
                 Err(error) => return Err(refusal(error)),
             };
             let Some(log) = read.records else {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_host::system::MIN_SENDFILE_BYTES;
+use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::{FollowerRead, Partition};
 use highwater_replication::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
 use highwater_replication::state::replica_progress::FollowerFetch;
@@ -138,7 +139,7 @@ impl Evaluation {
     }
 
     /// Brings all records into memory; waits for the disk. A partition whose records cannot be
-    /// read gets an error in their place, and its log goes offline.
+    /// read gets an error in their place, and its log goes offline if the file has failed as a whole.
     pub(super) fn prefault(&mut self) {
         for entry in &mut self.entries {
             if let (Some(partition), Ok(read)) = (&entry.partition, &entry.outcome)
@@ -362,7 +363,13 @@ fn read(
 ) -> Result<PartitionRead, ReadFailure> {
     let read = match reader.follower {
         None if reader.is_debugging => partition.inspect(request),
-        None => partition.read_or_send_to_leader(request, &reader.rack),
+        None => match partition.read_or_send_to_leader(request, &reader.rack) {
+            // A node that reads for itself would take an empty response for the end of the records.
+            Err(PartitionError::BeingRepaired(_)) if reader.is_observed => {
+                Ok(partition.withheld(request.isolation))
+            }
+            read => read,
+        },
         Some((replica, broker_epoch)) => {
             let fetch = FollowerFetch {
                 replica,

@@ -11,6 +11,7 @@
 //! - A consumer reads below the high watermark, or below the last stable offset for `read_committed`. Only a follower
 //!   reads up to the log end.
 //! - A network thread reads only from the page cache. A fetch of *cold* records moves to a blocking thread.
+//! - A consumer waits at a batch that is being repaired as it does at the end, but is told the true end.
 //! - A parked fetch registers on its watches before it evaluates, so it misses no append.
 //!
 //! # Example
@@ -23,6 +24,7 @@ mod authorization;
 mod evaluate;
 mod high_watermarks;
 mod idle;
+mod later;
 mod notes;
 mod quota;
 mod response;
@@ -35,7 +37,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use highwater_diagnosis::transport;
-use highwater_host::{clock, task};
+use highwater_host::clock;
 use highwater_network::RequestContext;
 use highwater_replication::cluster::disks::DiskReport;
 use highwater_replication::runtime::read::ReadIsolation;
@@ -146,22 +148,7 @@ fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: FetchRequest) 
     let targets =
         context.targets().len() * PARKED_TARGET_BYTES + names.map(str::len).sum::<usize>();
     ctx.session.parks(targets + fetch.reader.rack.len());
-    Reply::Parked(Box::pin(async move {
-        if park {
-            let mut evaluation = fetch.wait(&mut context).await;
-            // A permission that was revoked during the wait must not yield the records that were written since.
-            if fetch.metadata_offset() != checked_at {
-                fetch.authorize(&context);
-                if !fetch.denials.is_empty() {
-                    evaluation = fetch.evaluate(&context, Pass::Again { may_wait: false });
-                }
-            }
-            if !evaluation.is_cold() {
-                return fetch.answer(context, evaluation);
-            }
-        }
-        fetch.answer_from_disk(context).await
-    }))
+    Reply::Parked(Box::pin(fetch.answer_later(context, park, checked_at)))
 }
 
 /// Tells this broker's leaders the states of the disks of `follower`. Its session may have no partition to check.
@@ -263,20 +250,6 @@ impl Fetch {
             evaluation.count_idle();
         }
         evaluation
-    }
-
-    /// Evaluates the fetch again and answers it on a blocking thread, so that reading from disk holds up no other
-    /// connection.
-    async fn answer_from_disk(self, context: FetchContext) -> ResponseBody {
-        let read = task::spawn_blocking(move || {
-            let mut evaluation = self.evaluate(&context, Pass::Again { may_wait: true });
-            evaluation.prefault();
-            self.answer(context, evaluation)
-        });
-        read.await.unwrap_or_else(|error| {
-            tracing::error!(%error, "reading records from disk for a fetch request failed");
-            ResponseBody::unencodable()
-        })
     }
 
     /// Waits until the fetch is due, and returns its last evaluation. The wait also ends at the deadline, when the

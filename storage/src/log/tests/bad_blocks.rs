@@ -170,14 +170,14 @@ fn a_search_by_time_and_compaction_report_a_bad_block_as_damage() {
         ..compaction::compacted()
     });
     log.roll_now(NOW_MS).unwrap();
-    setup.fail_block_at(0);
-    let found = log.offset_for_timestamp(NOW_MS, COUNT);
+    setup.fail_block_at(position_of(10));
+    let found = log.offset_for_timestamp(NOW_MS + 10, COUNT);
     assert!(
         matches!(found, Err(ReadError::CorruptMessage(_))),
         "{found:?}"
     );
-    let found = log.offset_for_timestamp(NOW_MS + 15, COUNT).unwrap();
-    assert_eq!(found.map(|it| it.offset), Some(15));
+    let found = log.offset_for_timestamp(NOW_MS + 2, COUNT).unwrap();
+    assert_eq!(found.map(|it| it.offset), Some(2));
     let dirty = log.dirty_range(NOW_MS).unwrap().unwrap();
     let compacted = log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS);
     assert!(

@@ -68,7 +68,6 @@ fn sample(mut cases: Vec<Case<'_>>, size: usize, seed: u64) -> Vec<Case<'_>> {
 }
 
 #[test]
-#[ignore = "some cases fail"]
 fn no_damage_harms_a_sound_record_or_gives_a_wrong_answer() {
     let size = match std::env::var("HIGHWATER_DAMAGE_SAMPLE").as_deref() {
         Ok("all") => usize::MAX,

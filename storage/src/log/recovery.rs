@@ -17,6 +17,8 @@
 //! walk begins at the last index entry below 100, verifies the checksum of 100–109, and finds the next batch cut off.
 //! The file is truncated there, and the log ends at offset 110.
 
+use highwater_host::read_errors::check_intact;
+
 use crate::errors::StorageError;
 use crate::index::{OffsetEntry, TimeEntry};
 use crate::record_batch::BatchHeader;
@@ -83,17 +85,19 @@ impl OnDisk {
         header.records_count > 0 && header.base_offset >= self.whole_from && may_have_flipped
     }
 
-    /// The offset at which the log goes on behind `flaw`, if that stays in it; `None` if the segment, which has `size`
-    /// bytes, ends before it. What was synced stays. Of the rest only whole batches do, since a power cut can leave
-    /// anything there.
-    fn offset_behind(&self, flaw: &Flaw, size: u32) -> Option<i64> {
+    /// The offset at which the log goes on behind `flaw`, if that stays in it; `None` if the segment, which has these
+    /// `bytes`, ends before it. What was synced stays. Of the rest only whole batches do, and blocks that cannot be read,
+    /// since a power cut can leave anything else there.
+    fn offset_behind(&self, flaw: &Flaw, bytes: &[u8]) -> Option<i64> {
+        let positions = flaw.positions.start as usize..flaw.positions.end as usize;
         let was_synced = flaw.offsets.start < self.synced_below;
-        let was_whole = matches!(flaw.shape, Shape::OneBatch | Shape::Overlap);
+        let was_whole = matches!(flaw.shape, Shape::OneBatch | Shape::Overlap)
+            || check_intact(&bytes[positions.clone()]).is_err();
         let end_offset = match flaw.offsets.end {
             UNKNOWN_END => was_synced.then_some(self.synced_below)?,
             end_offset => end_offset,
         };
-        let is_inside = flaw.hides_records() || flaw.positions.end < size;
+        let is_inside = flaw.hides_records() || positions.end < bytes.len();
         (is_inside && (was_synced || was_whole)).then_some(end_offset)
     }
 }
@@ -344,7 +348,7 @@ fn recover_from(
                     reason: found.reason.clone(),
                 },
             });
-            let staying = flaw.and_then(|flaw| Some((on_disk.offset_behind(&flaw, size)?, flaw)));
+            let staying = flaw.and_then(|flaw| Some((on_disk.offset_behind(&flaw, bytes)?, flaw)));
             let Some((offset, flaw)) = staying else {
                 damage = Some(found);
                 break;

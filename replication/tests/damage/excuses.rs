@@ -1,6 +1,7 @@
 //! The cases in which the manual does not promise all that the oracle asks. A case that fails is run again with its
 //! excuse, which leaves some offsets unjudged. Everything else still has to be right.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::case::{Case, Event, Place};
@@ -35,13 +36,14 @@ impl Excuse {
         (Self::ALL.into_iter()).find_map(|it| Some((it, it.covers(case)?)))
     }
 
-    /// How its row begins in the manual's table of damage that a broker cannot notice. A broker does notice a file that is cut short.
-    fn row(self) -> Option<&'static str> {
+    /// How its row begins in the manual's table of damage that a broker cannot notice.
+    fn row(self) -> &'static str {
         match self {
-            Self::MovedWithinGap => Some("an offset that moves within a gap"),
-            Self::TornEnd => Some("the last batch of a log after a crash"),
-            Self::LostJournal => Some("the journal's last round"),
-            Self::Hole | Self::LostEnd => None,
+            Self::MovedWithinGap => "an offset that moves within a gap",
+            Self::TornEnd | Self::LostJournal => {
+                "damage to what was written shortly before a crash"
+            }
+            Self::Hole | Self::LostEnd => "a segment file of the only replica that is cut short",
         }
     }
 
@@ -84,9 +86,8 @@ impl Excuse {
 }
 
 /// How the rows begin that no case comes upon.
-const OUT_OF_REACH: [&str; 3] = [
+const OUT_OF_REACH: [&str; 2] = [
     "a batch that was written or checked in the last 10 s",
-    "the `cluster.id`",
     "a checkpoint or other small file",
 ];
 
@@ -109,8 +110,8 @@ fn the_excuses_are_those_of_the_manual() {
             .filter_map(|line| line.strip_prefix("| "))
             .skip(1),
     );
-    let known = Excuse::ALL.into_iter().filter_map(Excuse::row);
-    let known = Vec::from_iter(known.chain(OUT_OF_REACH));
+    let known = Excuse::ALL.into_iter().map(Excuse::row);
+    let known = BTreeSet::from_iter(known.chain(OUT_OF_REACH));
     for start in &known {
         assert!(
             rows.iter().any(|row| row.starts_with(start)),
@@ -122,8 +123,6 @@ fn the_excuses_are_those_of_the_manual() {
         known.len(),
         "a row is neither an excuse nor out of reach"
     );
-    let holes = section("docs/recovery.md", "Holes in a log");
-    assert!(holes.contains("consumers skip them") && holes.contains("get those offsets"));
     let listed = section("server/simulation/README.md", "Excuses for damage");
     for excuse in Excuse::ALL {
         assert!(

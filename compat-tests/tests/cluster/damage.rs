@@ -22,7 +22,7 @@ pub(crate) fn fill(cluster: &Cluster, topic: &str, replicas: &[i32]) {
     }
 }
 
-fn segment(cluster: &Cluster, id: i32, topic: &str) -> std::path::PathBuf {
+pub(crate) fn segment(cluster: &Cluster, id: i32, topic: &str) -> std::path::PathBuf {
     let folder = cluster.data(id).unwrap().join(format!("{topic}-0"));
     folder.join("00000000000000000000.log")
 }

@@ -44,6 +44,7 @@ mod registration;
 mod replicas;
 mod restarts;
 mod schema_registry;
+mod scrub;
 mod share_consumer;
 mod share_elections;
 mod share_groups;

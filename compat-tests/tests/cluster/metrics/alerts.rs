@@ -12,6 +12,8 @@ use serde_json::Value;
 
 use super::prometheus::{Prometheus, shipped};
 use super::{commit, outsider, with_http};
+use crate::damage::segment;
+use crate::scrub::{flip, set_interval};
 use crate::share_consumer::Consumer;
 use crate::support::{LONG, elect, fetch, one, produce, produce_all};
 
@@ -156,6 +158,17 @@ fn the_dashboard_has_data_and_each_alert_fires() {
         prometheus.wait_for("max(highwater_log_dir_slow) == 0");
         cluster.wait_for_leader_and_isr("orders", 0, 1, &[1, 2, 3]);
         cluster.wait_for_leader_and_isr("risky", 0, 3, &[2, 3]);
+
+        // One copy can be repaired, and the other cannot.
+        for (id, topic, value) in [(2, "orders", "first"), (2, "slow", "waits")] {
+            flip(&segment(cluster, id, topic), value);
+        }
+        // No pass ends within two of these intervals.
+        set_interval(cluster, 1);
+        unseen.fires("DamagedDataRepaired", &on(2));
+        unseen.fires("DamagedData", &on(2));
+        unseen.fires("ScrubOverdue", &on(2));
+        set_interval(cluster, 0);
 
         // Each counts 400 bytes.
         for id in 0..16 {

@@ -1,12 +1,12 @@
 //! The workloads in which an application uses three brokers.
 
-use crate::broker::Setup::{SharedCluster, SlowDiskCluster};
-use crate::goal::Base::Kafka;
+use crate::broker::Setup::{FreshCluster, SharedCluster, SlowDiskCluster};
+use crate::goal::Base::{Figure, Kafka};
 use crate::goal::{at_least, at_most};
 use crate::load::application::Library::{self, Java, Librdkafka};
 use crate::workload::{RateSearch, Workload, with};
 use crate::workloads::application::{
-    ApplicationLoad, CPU, HIGHEST_RATE, P99, half_rate, run, slow_disk,
+    ApplicationLoad, CPU, HIGHEST_RATE, P99, half_rate, run, scrub, slow_disk,
 };
 
 const LIBRDKAFKA: ApplicationLoad = ApplicationLoad::of(Librdkafka);
@@ -52,6 +52,12 @@ pub(super) fn all() -> Vec<Workload> {
             JAVA,
         )
         .seconds(8.0),
+        Workload {
+            has_kafka: false,
+            ..with("application-scrub", FreshCluster, scrub::run, JAVA)
+        }
+        .seconds(10.0)
+        .goal(at_most(P99, 1.1, Figure(scrub::P99_WITHOUT))),
     ]
 }
 

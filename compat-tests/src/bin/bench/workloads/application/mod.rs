@@ -1,5 +1,6 @@
 //! The load of an application: keyed records at a steady rate to many replicated partitions, and a group that reads them.
 
+pub(crate) mod scrub;
 mod search;
 pub(crate) mod slow_disk;
 

@@ -121,6 +121,7 @@ const HURRIED: &[(&str, &[i64])] = &[
     ("log.writeback.bytes", &[0, 1000]),
     ("log.reserve.ahead.bytes", &[0, 4000]),
     ("log.recovery.mark.bytes", &[0, 50, 500]),
+    ("log.scrub.interval.ms", &[10_000]),
     ("log.cleaner.backoff.ms", &[1000, 3000]),
     ("log.cleaner.dedupe.buffer.size", &[1 << 20]),
     ("log.cleaner.io.max.bytes.per.second", &[2000, 1 << 30]),

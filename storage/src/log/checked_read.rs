@@ -16,7 +16,7 @@ use super::retention::Callback;
 use super::{Log, LogRead};
 use crate::errors::{ReadError, StorageError};
 use crate::segment::Segment;
-use crate::segment::check::{CheckedBatches, Expected, Fault, Flaw};
+use crate::segment::check::{CheckedBatches, Expected, Fault, Flaw, Shape};
 use crate::segment::list::SegmentList;
 use crate::types::BrokerId;
 
@@ -28,6 +28,8 @@ pub struct DamagedBatches {
     pub file: PathBuf,
     pub reason: String,
     pub copies: Copies,
+    /// Whether they will be [believed](Log::believe_batches) if no replica has others.
+    pub may_be_sound: bool,
 }
 
 /// What the other replicas have of damaged batches, as far as that is [known](Log::note_copies). Of the answers of
@@ -357,6 +359,7 @@ impl DamagedBatches {
             file: segment.path(),
             reason: flaw.reason.clone(),
             copies: Copies::Unknown,
+            may_be_sound: flaw.shape == Shape::OtherEpochs,
         }
     }
 }

@@ -41,9 +41,9 @@ impl Partition {
         Ok(PartitionRead { removals, ..read? })
     }
 
-    /// Whether another replica may have a sound copy of `damage`.
+    /// Whether another replica may have a sound copy of `damage`, or it may turn out to be none.
     fn may_be_repaired(&self, damage: &DamagedBatches) -> bool {
-        self.view.load().replicas.len() > 1
+        (self.view.load().replicas.len() > 1 || damage.may_be_sound)
             && !matches!(damage.copies, Copies::None | Copies::Later(_))
     }
 
@@ -87,9 +87,10 @@ impl Partition {
     ) -> PartitionError {
         let is_final = || {
             let mut damage = self.log.damage().into_iter();
-            self.view.load().replicas.len() == 1
-                || (damage.find(|it| it.offsets.end > offset))
-                    .is_some_and(|it| !self.may_be_repaired(&it))
+            match damage.find(|it| it.offsets.end > offset) {
+                Some(damage) => !self.may_be_repaired(&damage),
+                None => self.view.load().replicas.len() == 1,
+            }
         };
         match error {
             PartitionError::Read(ReadError::CorruptMessage(damage)) if !is_final() => {

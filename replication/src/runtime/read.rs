@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use highwater_storage::record_batch::Batches;
 use highwater_storage::{AbortedTxn, BrokerId, LeaderEpoch, LogRead, ReadError, TimestampedOffset};
+use tokio::sync::Notify;
 
 use super::error::PartitionError;
 use super::low_watermark_wait::LowWatermarkWait;
@@ -341,6 +342,36 @@ impl Partition {
                 found.map_or_else(|| available.map(|()| None), |found| Ok(Some(found)))?
             }
         })
+    }
+
+    /// Whether a search that has failed with `error` may well succeed in a moment: the batch that it needs is being
+    /// repaired, or the only replica is syncing what it has found at its start.
+    pub fn is_worth_waiting(&self, error: &PartitionError) -> bool {
+        match error {
+            PartitionError::BeingRepaired(_) => true,
+            PartitionError::OffsetNotAvailable { .. } => self.view().replicas.len() == 1,
+            _ => false,
+        }
+    }
+
+    /// Waits until such a search may succeed, or fail for good. Returns false at once if nothing is pending.
+    pub async fn wait_to_search(&self) -> bool {
+        let (notify, watch) = (Arc::new(Notify::new()), self.high_watermark_watch());
+        let view = self.view();
+        let unavailable = || {
+            self.check_end_available(&view, ReadIsolation::HighWatermark)
+                .is_err()
+        };
+        let next = self.log().high_watermark() + 1;
+        let _waiting = watch.register(
+            if unavailable() { next } else { i64::MAX },
+            Arc::clone(&notify),
+        );
+        let is_pending = self.is_being_repaired() || unavailable();
+        if is_pending {
+            notify.notified().await;
+        }
+        is_pending
     }
 
     /// Refuses to tell a consumer the latest offset while a new leader's high watermark is below

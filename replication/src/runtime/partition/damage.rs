@@ -3,13 +3,10 @@
 //! A consumer waits at damage for as long as another replica may have a copy, also one that is down, just as it waits
 //! for a leader. An error would end the loops of some clients, and make others skip records that are not lost.
 
-use std::sync::Arc;
-
 use highwater_host::clock;
 use highwater_storage::log::{Copies, DamagedBatches};
 use highwater_storage::{ReadError, StorageError};
 use thiserror::Error;
-use tokio::sync::Notify;
 
 use super::role::Partition;
 use crate::runtime::error::PartitionError;
@@ -66,16 +63,8 @@ impl Partition {
         }
     }
 
-    /// Waits until a read that has met damage may succeed, or fail for good. Returns false at once if nothing is being
-    /// repaired.
-    pub async fn wait_for_repair(&self) -> bool {
-        let notify = Arc::new(Notify::new());
-        let _waiting = (self.high_watermark_watch()).register(i64::MAX, Arc::clone(&notify));
-        let is_awaited = self.log.damage().iter().any(|it| self.may_be_repaired(it));
-        if is_awaited {
-            notify.notified().await;
-        }
-        is_awaited
+    pub(in crate::runtime) fn is_being_repaired(&self) -> bool {
+        self.log.damage().iter().any(|it| self.may_be_repaired(it))
     }
 
     /// Lets a consumer wait after `error` if that is about damage which another replica may mend. Clients do not retry

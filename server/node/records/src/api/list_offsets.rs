@@ -11,7 +11,6 @@ use highwater_diagnosis::lag::{decode_numbers, encode_numbers};
 use highwater_error_code::ErrorCode;
 use highwater_host::clock;
 use highwater_network::RequestContext;
-use highwater_replication::runtime::error::PartitionError;
 use highwater_replication::runtime::partition::Partition;
 use highwater_replication::runtime::read::{OffsetQuery, ReadIsolation};
 use highwater_wire::messages::list_offsets_request::ListOffsetsPartition;
@@ -44,15 +43,15 @@ const READ_COMMITTED: i8 = 1;
 /// The first version whose clients know OFFSET_NOT_AVAILABLE; earlier ones look for the leader again.
 const OFFSET_NOT_AVAILABLE_FROM: i16 = 5;
 
-/// A search waits so long for a repair, or for the request's timeout if that is less. It is longer than finding out that no
+/// A search waits so long, or for the request's timeout if that is less. It is longer than finding out that no
 /// replica has a copy takes, and shorter than clients wait for a response.
-const REPAIR_WAIT_MS: i32 = 5000;
+const MAX_WAIT_MS: i32 = 5000;
 
 /// Why a partition has no answer.
 enum Unanswered {
     Refused(ResponseError),
-    /// A batch that the search needs is being repaired.
-    Repairing(Arc<Partition>),
+    /// The answer is [worth waiting for](Partition::is_worth_waiting).
+    Pending(Arc<Partition>),
 }
 
 impl From<ResponseError> for Unanswered {
@@ -77,28 +76,30 @@ pub fn handle(part: &Arc<RecordsPart>, ctx: &RequestContext, request: ListOffset
                 LATEST | EARLIEST | EARLIEST_LOCAL | LATEST_TIERED | EARLIEST_PENDING_UPLOAD
             )
     };
-    if partitions.into_iter().all(known) {
-        return Reply::Ready(ctx.encode(&answer(part, ctx, &request).0));
+    if partitions.into_iter().all(known)
+        && let (response, None) = answer(part, ctx, &request)
+    {
+        return Reply::Ready(ctx.encode(&response));
     }
     Reply::Parked(Box::pin(search(Arc::clone(part), ctx.clone(), request)))
 }
 
-/// Answers `request` on a blocking thread, and again whenever a repair that it needs has made progress.
+/// Answers `request` on a blocking thread, and again whenever what it waits for has made progress.
 async fn search(
     part: Arc<RecordsPart>,
     ctx: RequestContext,
     request: ListOffsetsRequest,
 ) -> ResponseBody {
     let deadline = deadline_after(match request.timeout_ms {
-        timeout_ms @ 1..REPAIR_WAIT_MS => timeout_ms,
-        _ => REPAIR_WAIT_MS,
+        timeout_ms @ 1..MAX_WAIT_MS => timeout_ms,
+        _ => MAX_WAIT_MS,
     });
     let (request, mut is_last_try) = (Arc::new(request), false);
     loop {
         let (records, asker, request) = (Arc::clone(&part), ctx.clone(), Arc::clone(&request));
         let looked_up = part.lookups.run(move || {
-            let (response, repairing) = answer(&records, &asker, &request);
-            (asker.encode(&response), repairing)
+            let (response, pending) = answer(&records, &asker, &request);
+            (asker.encode(&response), pending)
         });
         let (response, partition) = match looked_up.await {
             Ok((response, Some(partition))) if !is_last_try => (response, partition),
@@ -108,8 +109,8 @@ async fn search(
                 return ResponseBody::unencodable();
             }
         };
-        let repaired = timeout_at(deadline, partition.wait_for_repair());
-        match part.stop.until_set(ctx.session.long_poll(repaired)).await {
+        let waited = timeout_at(deadline, partition.wait_to_search());
+        match part.stop.until_set(ctx.session.long_poll(waited)).await {
             Some(Some(Ok(has_waited))) => is_last_try = !has_waited,
             _ => return response,
         }
@@ -118,7 +119,7 @@ async fn search(
 
 /// Looks up every partition of `request`, and builds the response. A partition that is named twice gets
 /// `INVALID_REQUEST`. A search by timestamp may block on the disk. Also returns a partition, if any, that may have an
-/// answer after a repair.
+/// answer soon.
 fn answer(
     part: &RecordsPart,
     ctx: &RequestContext,
@@ -133,7 +134,7 @@ fn answer(
             .map(|p| (&topic.name, p.partition_index))
     });
     let duplicates: HashSet<_> = keys.filter(|key| !seen.insert(*key)).collect();
-    let (deadline, mut repairing) = (search_deadline(), None);
+    let (deadline, mut pending) = (search_deadline(), None);
     let topics = request.topics.iter().map(|topic| {
         let allowed = part.authorizer.check(ctx, Resource::Topic(&topic.name));
         let partitions = topic.partitions.iter().map(|partition| {
@@ -150,8 +151,8 @@ fn answer(
                         ctx.refuse(error, About::topic(&topic.name), "");
                         error
                     }
-                    Unanswered::Repairing(partition) => {
-                        repairing = Some(partition);
+                    Unanswered::Pending(partition) => {
+                        pending = Some(partition);
                         not_available(ctx.api_version)
                     }
                 };
@@ -170,7 +171,7 @@ fn answer(
         topics: topics.collect(),
         ..Default::default()
     };
-    (response, repairing)
+    (response, pending)
 }
 
 /// The error after which a client of this `version` asks again.
@@ -213,8 +214,11 @@ fn look_up(
         Some(query) => partition.list_offset(query, isolation, epoch, leader_only),
         None => partition.check_served(epoch, leader_only).map(|()| None),
     };
-    if let Err(PartitionError::BeingRepaired(_)) = found {
-        return Err(Unanswered::Repairing(partition));
+    if found
+        .as_ref()
+        .is_err_and(|error| partition.is_worth_waiting(error))
+    {
+        return Err(Unanswered::Pending(partition));
     }
     let found = found.inspect_err(|error| {
         let topic_partition = partition.topic_partition();

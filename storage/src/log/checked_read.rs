@@ -125,13 +125,24 @@ impl Log {
     /// # Errors
     /// When the log is closed or cannot be read.
     pub fn check_damage_again(&self) -> Result<Vec<DamagedBatches>, StorageError> {
+        // It may have gone without a repair, as when a read error has passed.
+        if let Some(last) = self.forget_mended()?.last() {
+            self.replay_if_skipped(last)?;
+        }
+        Ok(self.damage())
+    }
+
+    /// Takes what is no longer damaged off the list, and returns those offsets.
+    pub(super) fn forget_mended(&self) -> Result<Vec<Range<i64>>, StorageError> {
+        let mut mended = Vec::new();
         for DamagedBatches { offsets, .. } in self.damage() {
             let found = self.flaw_at(offsets.start)?;
             if found.is_none_or(|(_, flaw)| flaw.offsets.start != offsets.start) {
                 self.damage.change(|all| all.remove(&offsets.start));
+                mended.push(offsets);
             }
         }
-        Ok(self.damage())
+        Ok(mended)
     }
 
     /// The damage that hides `offset`, also if no read has met it yet. May wait for the disk.
@@ -197,7 +208,6 @@ impl Log {
         if segment.is_retired() {
             return;
         }
-        segment.set_has_damage(true);
         let mut damage = DamagedBatches::of(segment, flaw);
         let is_new = self.damage.change(|all| {
             let known = all.get(&flaw.offsets.start);
@@ -205,7 +215,12 @@ impl Log {
             all.insert(flaw.offsets.start, damage.clone()).is_none()
         });
         if is_new {
-            tracing::error!(topic_partition = %self.topic_partition, position = flaw.positions.start, "{damage}");
+            let (topic_partition, position) = (&self.topic_partition, flaw.positions.start);
+            if damage.may_be_sound {
+                tracing::warn!(%topic_partition, offsets = ?flaw.offsets, "batches contradict the leader epoch checkpoint, and are compared with those of the other replicas");
+            } else {
+                tracing::error!(%topic_partition, position, "{damage}");
+            }
             self.damage.on_found.call();
         }
     }

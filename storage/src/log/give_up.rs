@@ -53,12 +53,45 @@ impl Log {
     /// # Errors
     /// When the log is closed, or cannot be read or written.
     pub fn give_up(&self, offsets: &Range<i64>, now_ms: i64) -> Result<bool, StorageError> {
+        let markers = |bytes: &[u8]| self.lost_markers(offsets, bytes);
+        self.replace_by_gap(offsets, markers, "as an operator has asked", now_ms)
+    }
+
+    /// As [`Self::give_up`], for a leader of whose damaged `offsets` no follower has a copy. It does so only if they are
+    /// not committed and the start has found them, so that nobody was or will be told that they are written.
+    ///
+    /// # Errors
+    /// When the log is closed, or cannot be read or written.
+    pub fn give_up_if_uncommitted(
+        &self,
+        offsets: &Range<i64>,
+        now_ms: i64,
+    ) -> Result<bool, StorageError> {
+        // Then a retry is no duplicate, and a coordinator writes its markers again.
+        let replayed_from = self.writer.lock().producers.incomplete_from;
+        if offsets.start < self.high_watermark()
+            || offsets.end > self.recovered_end_offset
+            || replayed_from.is_none_or(|from| from > offsets.start)
+        {
+            return Ok(false);
+        }
+        let reason = "which no other replica has, and which are not committed";
+        self.replace_by_gap(offsets, |_| Ok(BTreeMap::new()), reason, now_ms)
+    }
+
+    /// Leaves nothing at the damaged `offsets` but the `markers` that their bytes call for.
+    fn replace_by_gap(
+        &self,
+        offsets: &Range<i64>,
+        markers: impl FnOnce(&[u8]) -> Result<BTreeMap<i64, RecordBatchBuilder>, StorageError>,
+        reason: &str,
+        now_ms: i64,
+    ) -> Result<bool, StorageError> {
         let truncations = self.rewriting.lock().truncations;
         let Some((segment, flaw)) = self.same_flaw(offsets)? else {
             return Ok(false);
         };
-        let bytes = segment.slice(flaw.positions.start, flaw.positions.end)?;
-        let mut batches = self.lost_markers(offsets, damaged_marker(&bytes))?;
+        let mut batches = markers(&segment.slice(flaw.positions.start, flaw.positions.end)?)?;
         // An empty batch ends each gap, by which other replicas know that nothing is missing by accident.
         for end in Vec::from_iter(batches.keys().copied().chain([offsets.end])) {
             if end > offsets.start {
@@ -77,33 +110,38 @@ impl Log {
         if is_given_up {
             tracing::warn!(
                 topic_partition = %self.topic_partition, first_offset = offsets.start, next_offset = offsets.end,
-                kept_in = %kept_in.display(), "gave up damaged records, as an operator has asked"
+                kept_in = %kept_in.display(), "gave up damaged records, {reason}"
             );
-            self.on_repaired(offsets)?;
-            self.check_damage_again()?;
+            self.replay_if_skipped(offsets)?;
+            self.forget_mended()?;
         }
         Ok(is_given_up)
     }
 
-    /// The markers that the damaged `offsets` had, by offset. `first` is the first batch, if that is still recognisable
-    /// as a marker.
+    /// The markers that the damaged `offsets` had, by offset. Their `bytes` may still be recognisable as one.
     ///
     /// The transaction index has the aborts. Any other transaction that is open before the damage was committed there,
     /// unless it goes on behind it. It needs no marker if its producer's next one is a commit too. If the index was lost,
-    /// only a marker that the checksum confirms counts as a commit, and all that may have ended there is aborted.
+    /// only a marker that the checksum confirms counts as a commit, and all that may have ended there is aborted. Fails if
+    /// that takes more markers than there are offsets.
     fn lost_markers(
         &self,
         offsets: &Range<i64>,
-        first: Option<DamagedMarker>,
+        bytes: &[u8],
     ) -> Result<BTreeMap<i64, RecordBatchBuilder>, StorageError> {
         // First, so that a transaction that ends meanwhile is known to go on.
         let live = self.writer.lock().producer_views();
         let (mut undecided, skipped) = self.replay_across(offsets.start)?;
         let knows_aborts = self.knows_aborts_in(offsets);
-        let first = first.map(|it| DamagedMarker {
-            is_commit: it.is_commit && (it.is_certain || knows_aborts),
-            ..it
-        });
+        let skipped = skipped.iter().find(|it| it.offsets.start == offsets.start);
+        let is_open =
+            |id| skipped.is_some_and(|it| it.open.iter().any(|txn| txn.producer_id == id));
+        let first = damaged_marker(bytes)
+            .filter(|it| it.is_certain || knows_aborts || is_open(it.producer_id))
+            .map(|it| DamagedMarker {
+                is_commit: it.is_commit && (it.is_certain || knows_aborts),
+                ..it
+            });
         let marker = |producer_id, is_commit| {
             let producer = live.iter().find(|it| it.producer_id == producer_id);
             let marker = EndTransactionMarker {
@@ -132,30 +170,19 @@ impl Log {
                 .or_insert_with(|| marker(first.producer_id, first.is_commit));
         }
         if !knows_aborts {
-            let open = skipped
-                .iter()
-                .filter(|it| it.offsets.start == offsets.start);
-            let open = open.flat_map(|it| &it.open);
-            let is_aborted = |end| {
-                !matches!(
-                    end,
-                    TxnEnd::NotSeen
-                        | TxnEnd::NextMarker {
-                            is_aborted: false,
-                            ..
-                        }
-                )
-            };
-            let is_first = |id| first.is_some_and(|it| it.producer_id == id);
-            let doubtful = open.filter(|it| !is_aborted(it.end) && !is_first(it.producer_id));
-            let free = Vec::from_iter(
-                offsets
-                    .clone()
-                    .filter(|it| !markers.contains_key(it))
-                    .take(doubtful.clone().count()),
-            );
-            for (offset, txn) in free.into_iter().zip(doubtful) {
-                markers.insert(offset, marker(txn.producer_id, false));
+            // A marker that is recognised is the only batch.
+            let doubtful = skipped.filter(|_| first.is_none()).into_iter();
+            for producer_id in doubtful.flat_map(Skipped::maybe_aborted) {
+                let free = offsets.clone().find(|it| !markers.contains_key(it));
+                let reason = "it is not known which of several transactions has ended in the damaged batches. Delete the \
+                              records up to there, or, to count them all as committed, stop the broker and remove the \
+                              file `undecided`";
+                let offset = free.ok_or_else(|| StorageError::corrupt(self.dir(), reason))?;
+                tracing::warn!(
+                    topic_partition = %self.topic_partition, producer_id, offset,
+                    "a transaction may have ended in the damaged batches, so its records before them count as aborted"
+                );
+                markers.insert(offset, marker(producer_id, false));
             }
             return Ok(markers);
         }

@@ -262,7 +262,8 @@ pub struct Log {
     outdated: ArcSwapOption<OutdatedLog>,
     /// Changes under the rewriting lock; see [`whole_from`].
     whole_from: AtomicI64,
-    has_whole_from_file: AtomicBool,
+    /// See [`Log::was_compacted`].
+    may_have_gaps: AtomicBool,
     /// Whether ended transactions wait for their markers to be replicated.
     has_unreplicated_txns: AtomicBool,
     /// The rewriting lock, held to replace or remove the files of segments. Ordinary appends do not need it.

@@ -534,6 +534,8 @@ impl OpenLog {
         } else {
             RollClock::of_old_segment(self.now_ms)
         };
+        let cleaner_offset = self.log_dir.cleaner_offsets.get(&self.topic_partition);
+        let may_have_gaps = listing.has_whole_from || listing.has_gaps || cleaner_offset > Some(0);
         let log = Log {
             topic_partition: self.topic_partition,
             location: ArcSwap::from_pointee(Location {
@@ -579,7 +581,7 @@ impl OpenLog {
             removals: Default::default(),
             outdated: Default::default(),
             whole_from: AtomicI64::new(0),
-            has_whole_from_file: AtomicBool::new(listing.has_whole_from),
+            may_have_gaps: AtomicBool::new(may_have_gaps),
             rewriting: Mutex::new(rewrites),
             is_closed: AtomicBool::new(false),
             failure: OnceLock::new(),

@@ -333,6 +333,7 @@ impl Log {
                         Ok(batch)
                             if (from..replay.end_offset).contains(&batch.header.base_offset) =>
                         {
+                            skipped.iter_mut().for_each(|it| it.on_batch(&batch.header));
                             if let Some(txn) =
                                 producers.apply(&batch.header, batches.bytes_of(&batch))
                             {

@@ -12,7 +12,7 @@ use super::lost_markers::remove_snapshots_after;
 use super::{CompactionError, Log};
 use crate::errors::StorageError;
 use crate::record_batch::{BATCH_HEADER_BYTES, Batches, verify_crc};
-use crate::segment::check::{Flaw, Shape};
+use crate::segment::check::Flaw;
 use crate::segment::{CLEANED_SUFFIX, Segment};
 
 /// A segment is copied in pieces of this size.
@@ -48,21 +48,18 @@ impl Log {
         let Some((segment, flaw)) = self.same_flaw(offsets)? else {
             return Ok(false);
         };
-        let covered = self.check_copy(offsets, batches);
-        let own = segment.slice(flaw.positions.start, flaw.positions.end)?;
-        if !batches.is_empty() && own.starts_with(batches) {
-            // Nothing is to be written. If both replicas have batches that the checkpoint contradicts, that is wrong.
-            let is_confirmed = covered.is_none() && flaw.shape != Shape::Overlap;
+        let is_same = !batches.is_empty()
+            && (segment.slice(flaw.positions.start, flaw.positions.end)?).starts_with(batches);
+        let Some(covered) = check_copy(offsets, batches, |offset| self.epoch_to_check(offset))
+        else {
+            // If both replicas have batches that only the checkpoint contradicts, that is wrong.
+            let is_confirmed = is_same && check_copy(offsets, batches, |_| None).is_some();
             if is_confirmed {
                 self.rebuild_epochs_for(offsets)?;
                 drop(rewrites);
                 self.replay_if_skipped(offsets)?;
             }
             return Ok(is_confirmed);
-        }
-        drop(own);
-        let Some(covered) = covered else {
-            return Ok(false);
         };
         let unbroken = covered.filter(|_| likeness == Likeness::Uncompacted);
         let is_part = likeness == Likeness::CompactedPart;
@@ -75,6 +72,9 @@ impl Log {
             || needed.is_empty()
             || unbroken.is_some_and(|it| it.start <= needed.start && it.end == needed.end);
         let is_repaired = if is_first_part || !is_part && batches.len() == flaw.positions.len() {
+            if is_same {
+                return Ok(false);
+            }
             segment.overwrite(flaw.positions.start, batches)?;
             self.sync(&segment)?;
             drop(rewrites);
@@ -86,7 +86,7 @@ impl Log {
         };
         if is_repaired {
             self.note_repair(offsets.clone());
-            self.on_repaired(offsets)?;
+            self.replay_if_skipped(offsets)?;
             // This lists what is left of the damage.
             if let Some((last, _)) = Batches::new(batches).map_while(Result::ok).last() {
                 self.flaw_at(last.next_offset())?;
@@ -146,10 +146,6 @@ impl Log {
         Ok(true)
     }
 
-    pub(super) fn on_repaired(&self, offsets: &Range<i64>) -> Result<(), StorageError> {
-        self.replay_if_skipped(offsets)
-    }
-
     /// Resumes compaction, and replays the producers and transactions again if a replay has had to skip the `offsets`.
     pub(super) fn replay_if_skipped(&self, offsets: &Range<i64>) -> Result<(), StorageError> {
         *self.compaction_failure.lock() = None;
@@ -172,32 +168,6 @@ impl Log {
     ) -> Result<Option<(Arc<Segment>, Flaw)>, StorageError> {
         let found = self.flaw_at(offsets.start)?;
         Ok(found.filter(|(_, flaw)| flaw.offsets == *offsets))
-    }
-
-    /// `None` unless `batches` are sound, lie within `offsets`, and have this log's leader epochs, so that they are of
-    /// its history. Otherwise their offsets, unless they have a gap other than one that was [given up](super::give_up).
-    fn check_copy(&self, offsets: &Range<i64>, batches: &[u8]) -> Option<Option<Range<i64>>> {
-        let (mut first, mut next_offset, mut has_gap) = (None, offsets.start, false);
-        let mut all = Batches::new(batches);
-        for batch in &mut all {
-            let (header, bytes) = batch.ok()?;
-            verify_crc(bytes).ok()?;
-            let epoch = header.partition_leader_epoch;
-            if header.base_offset < next_offset
-                || header.next_offset() > offsets.end
-                || (self.epoch_to_check(header.last_offset())).is_some_and(|own| own != epoch)
-            {
-                return None;
-            }
-            let from = match header.records_count {
-                0 => next_offset,
-                _ => header.base_offset,
-            };
-            has_gap |= first.is_some() && from > next_offset;
-            (first, next_offset) = (first.or(Some(from)), header.next_offset());
-        }
-        let unbroken = first.filter(|_| !has_gap).map(|first| first..next_offset);
-        all.remaining().is_empty().then_some(unbroken)
     }
 
     /// Replaces the segment with the damaged `offsets` by one that has `batches` there, unless the log's count of
@@ -247,4 +217,34 @@ impl Log {
             Err(CompactionError::Damaged(reason)) => Err(StorageError::corrupt(old.path(), reason)),
         }
     }
+}
+
+/// `None` unless `batches` are sound, lie within `offsets`, and have the leader epochs of `epoch_at`, so that they are of
+/// the log's history. Otherwise their offsets, unless they have a gap other than one that was [given up](super::give_up).
+fn check_copy(
+    offsets: &Range<i64>,
+    batches: &[u8],
+    epoch_at: impl Fn(i64) -> Option<i32>,
+) -> Option<Option<Range<i64>>> {
+    let (mut first, mut next_offset, mut has_gap) = (None, offsets.start, false);
+    let mut all = Batches::new(batches);
+    for batch in &mut all {
+        let (header, bytes) = batch.ok()?;
+        verify_crc(bytes).ok()?;
+        let epoch = header.partition_leader_epoch;
+        if header.base_offset < next_offset
+            || header.next_offset() > offsets.end
+            || epoch_at(header.last_offset()).is_some_and(|own| own != epoch)
+        {
+            return None;
+        }
+        let from = match header.records_count {
+            0 => next_offset,
+            _ => header.base_offset,
+        };
+        has_gap |= first.is_some() && from > next_offset;
+        (first, next_offset) = (first.or(Some(from)), header.next_offset());
+    }
+    let unbroken = first.filter(|_| !has_gap).map(|first| first..next_offset);
+    all.remaining().is_empty().then_some(unbroken)
 }

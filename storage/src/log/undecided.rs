@@ -21,6 +21,7 @@ use super::listing::{UNDECIDED, remove};
 use crate::checkpoint::{read_sealed, write_sealed};
 use crate::errors::{ReadError, StorageError};
 use crate::producer_state::{CompletedTxn, ProducerStateManager};
+use crate::record_batch::BatchHeader;
 use crate::segment::check::{Flaw, Shape};
 use crate::segment::list::SegmentList;
 
@@ -35,6 +36,8 @@ pub(super) struct Skipped {
     is_damage: bool,
     /// The transactions whose markers may be there.
     pub(super) open: Vec<OpenTxn>,
+    /// So many of the offsets are not known to have had records of those transactions.
+    unexplained: i64,
 }
 
 /// A transaction that is open where damage begins.
@@ -43,6 +46,8 @@ pub(super) struct OpenTxn {
     pub(super) producer_id: i64,
     pub(super) first_offset: i64,
     pub(super) end: TxnEnd,
+    /// The producer's epoch and last sequence before the damage, until its next batch is replayed.
+    last: Option<(i16, i32)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,6 +92,7 @@ impl Skipped {
                     } else {
                         TxnEnd::NotSeen
                     },
+                    last: Some((entry.producer_epoch, entry.last_sequence())),
                 }));
             }
             // A single marker ends a single transaction.
@@ -100,10 +106,26 @@ impl Skipped {
             producers.forget_transaction(txn.producer_id);
         }
         Ok(Self {
+            unexplained: offsets.end - offsets.start,
             offsets,
             is_damage,
             open,
         })
+    }
+
+    /// Takes note of a batch behind the damage. If the sequences that are missing fill all its offsets, it had no marker.
+    pub(super) fn on_batch(&mut self, header: &BatchHeader) {
+        let txn = (self.open.iter_mut()).find(|it| it.producer_id == header.producer_id);
+        if let Some((epoch, sequence)) = txn.and_then(|txn| txn.last.take())
+            && !header.is_control()
+            && header.producer_epoch == epoch
+            && (0..header.base_sequence).contains(&sequence)
+        {
+            self.unexplained -= i64::from(header.base_sequence - sequence - 1);
+            if self.unexplained == 0 {
+                self.open.clear();
+            }
+        }
     }
 
     /// Takes note of a transaction that ends behind the damage.
@@ -116,6 +138,16 @@ impl Skipped {
                 is_aborted: txn.is_aborted,
             };
         }
+    }
+
+    /// The producers whose transaction may have been aborted in the damage, and does not count as aborted yet.
+    pub(super) fn maybe_aborted(&self) -> impl Iterator<Item = i64> {
+        let open = self.open.iter().filter(|txn| match txn.end {
+            TxnEnd::AbortedInside => false,
+            TxnEnd::NextMarker { is_aborted, .. } => !is_aborted,
+            TxnEnd::NotSeen => true,
+        });
+        open.map(|txn| txn.producer_id)
     }
 
     /// The offsets at which a reader of committed records could be misled, if the transaction indexes have every abort

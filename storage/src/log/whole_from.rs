@@ -25,7 +25,7 @@ impl Log {
     /// Whether compaction may have removed records, here or in a log that this one was copied from, whatever
     /// `cleanup.policy` is now.
     pub fn was_compacted(&self) -> bool {
-        self.is_compacted() || self.has_whole_from_file.load(Ordering::SeqCst)
+        self.is_compacted() || self.may_have_gaps.load(Ordering::SeqCst)
     }
 
     /// Durably raises [`Log::whole_from`], before records are copied from a log that has this `offset`.
@@ -40,10 +40,12 @@ impl Log {
 
     /// As [`Log::raise_whole_from`], for a caller that holds the rewriting lock.
     pub(super) fn raise_whole_from_locked(&self, offset: i64) -> Result<(), StorageError> {
+        if offset > 0 {
+            self.may_have_gaps.store(true, Ordering::SeqCst);
+        }
         if offset > self.whole_from() {
             write_sealed(&self.location().dir, WHOLE_FROM, &offset.to_string())?;
             self.whole_from.store(offset, Ordering::SeqCst);
-            self.has_whole_from_file.store(true, Ordering::SeqCst);
         }
         Ok(())
     }

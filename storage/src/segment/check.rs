@@ -194,12 +194,13 @@ impl<'a> CheckedBatches<'a> {
         }
     }
 
-    /// Whether offsets and epochs ascend from the last sound batch through `batches`.
+    /// Whether the offsets of `batches` ascend, and none is of an earlier epoch than the last sound batch. Among
+    /// themselves the epochs may fall, as they do wherever a log has come to another cluster.
     fn continue_each_other(&self, batches: &[Found]) -> bool {
-        let headers = (self.previous.iter()).chain(batches.iter().map(|it| &it.header));
-        headers.is_sorted_by(|a, b| {
-            a.next_offset() <= b.base_offset && a.partition_leader_epoch <= b.partition_leader_epoch
-        })
+        let headers = || batches.iter().map(|it| it.header);
+        let least_epoch = self.previous.map_or(0, |it| it.partition_leader_epoch);
+        headers().is_sorted_by(|a, b| a.next_offset() <= b.base_offset)
+            && headers().all(|it| it.partition_leader_epoch >= least_epoch)
     }
 
     /// The batch at `position`, if it has its checksum.

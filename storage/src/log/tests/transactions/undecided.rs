@@ -1,8 +1,11 @@
 //! A garbled marker that a replay has to skip: readers of committed records are refused, and never misled.
 
+use std::ops::Range;
+
 use super::*;
 use crate::errors::ReadError;
 use crate::log::Likeness;
+use crate::log::undecided::MARKER_BYTES;
 
 /// What becomes of the transaction index in the crash.
 #[derive(Clone, Copy, PartialEq)]
@@ -96,4 +99,67 @@ fn a_truncation_of_the_damage_opens_the_transaction_again() {
     log.truncate_to(3).unwrap();
     assert_eq!((aborted(&log, 0, 3), log.last_stable_offset()), (vec![], 2));
     assert!(files(&fixture.dir(), "undecided").is_empty());
+}
+
+#[test]
+fn damage_that_goes_away_by_itself_leaves_nothing_undecided() {
+    let (fixture, log, _) = garbled(ABORT, COMMIT, Index::Lost);
+    let path = &files(&fixture.dir(), ".log")[0];
+    let end = log.read(4, 1, 6, true).unwrap().position as usize;
+    for at in [65, 69, 75] {
+        flip(path, end - MARKER_BYTES + at);
+    }
+    assert_eq!(log.check_damage_again().unwrap(), []);
+    assert_eq!(aborted(&log, 0, 6), [(2, 3)]);
+}
+
+/// Crashes `log`, so that it loses its transaction index, and fills the batches at `offsets` with ones.
+fn crash_and_wipe(fixture: &Fixture, log: Log, offsets: Range<i64>) -> Log {
+    let end = log.log_end_offset();
+    let at = |offset| log.read(offset, 1, end, true).unwrap().position as usize;
+    let (wiped, path) = (
+        at(offsets.start)..at(offsets.end),
+        &files(&fixture.dir(), ".log")[0],
+    );
+    log.flush().unwrap();
+    drop(log);
+    let mut bytes = std::fs::read(path).unwrap();
+    bytes[wiped].fill(1);
+    std::fs::write(path, bytes).unwrap();
+    std::fs::write(path.with_extension("txnindex"), []).unwrap();
+    fixture.open_after_crash(end)
+}
+
+#[test]
+fn a_marker_that_may_be_of_either_of_two_transactions_is_not_given_up() {
+    let fixture = Fixture::new(LogConfig::default());
+    let log = fixture.open();
+    for id in [7, 8] {
+        write(&log, (id, 0), 0, 0, TxnCheck::None).unwrap();
+    }
+    end(&log, (8, 0), ABORT, 1).unwrap();
+    for id in [7, 8] {
+        write(&log, (id, 0), 1, 0, TxnCheck::None).unwrap();
+        end(&log, (id, 0), COMMIT, 1).unwrap();
+    }
+    let log = crash_and_wipe(&fixture, log, 2..3);
+    let refusal = log.give_up(&(2..3), NOW_MS).unwrap_err().to_string();
+    assert!(
+        refusal.contains("which of several transactions"),
+        "{refusal}"
+    );
+}
+
+#[test]
+fn sequences_show_that_the_damage_had_no_marker() {
+    let fixture = Fixture::new(LogConfig::default());
+    let log = fixture.open();
+    for sequence in 0..10 {
+        write(&log, (7, 0), sequence, 0, TxnCheck::None).unwrap();
+    }
+    end(&log, (7, 0), COMMIT, 1).unwrap();
+    let log = crash_and_wipe(&fixture, log, 4..7);
+    assert_eq!(log.decided_until(0).unwrap(), 4);
+    assert!(log.give_up(&(4..7), NOW_MS).unwrap());
+    assert_eq!(aborted(&log, 0, 11), []);
 }

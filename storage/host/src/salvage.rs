@@ -36,7 +36,7 @@ pub fn is_bad_block(error: &io::Error) -> bool {
     // Reads past the page cache tell a medium error and a failed integrity check from the others.
     matches!(
         Errno::from_io_error(error),
-        Some(Errno::IO | Errno::NODATA | Errno::ILSEQ)
+        Some(Errno::IO | Errno::NODATA | Errno::ILSEQ | Errno::BADMSG)
     )
 }
 

@@ -50,7 +50,7 @@ impl MetaProperties {
         };
         if let Some(written) = cluster_id_before_damage(&text) {
             let reason = format!(
-                "cluster.id is damaged: it was written as {written}. If you have changed it, delete the line {CHECKSUM}"
+                "cluster.id is damaged: it was written as {written}. Correct that line, or, if you have changed it, delete the line {CHECKSUM}"
             );
             return Err(StorageError::corrupt(&path, reason));
         }

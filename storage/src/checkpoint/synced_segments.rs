@@ -32,7 +32,7 @@ impl SyncedPath {
         match self {
             Self::Segment(path) => (path, fs::change_id(path).ok()?).hash(&mut hasher),
             Self::Folder(path) => {
-                (path, fs::birth(path).ok(), fs::modified(path).ok()).hash(&mut hasher);
+                (path, fs::birth(path).ok(), fs::change_id(path).ok()).hash(&mut hasher);
             }
             // A restore may keep the directory itself, which is often a mount point.
             Self::LogDir(path) => {

@@ -21,7 +21,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use highwater_host::fs;
-use rustix::io::Errno;
 
 use super::Log;
 use super::gaps::{Gaps, format_ranges, parse_range};
@@ -198,14 +197,7 @@ fn first_epoch_offset(dir: &Path) -> Result<Option<i64>, StorageError> {
 /// replica that forgot a hole would count as in sync without those records.
 fn read_holes(dir: &Path, offsets: Range<i64>) -> Result<Vec<Range<i64>>, StorageError> {
     let path = dir.join(HOLES);
-    let holes = match read_sealed(&path, |text| text.split('\n').map(parse_range).collect()) {
-        Err(StorageError::Io { source, .. })
-            if Errno::from_io_error(&source) == Some(Errno::IO) =>
-        {
-            None
-        }
-        holes => holes?,
-    };
+    let holes = read_sealed(&path, |text| text.split('\n').map(parse_range).collect())?;
     Ok(holes.unwrap_or_else(|| {
         tracing::warn!(
             file = %path.display(),

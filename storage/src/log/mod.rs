@@ -82,6 +82,7 @@ mod retriable_batches;
 mod roll;
 mod roll_clock;
 mod scrub;
+mod snapshot_scrub;
 mod start_file;
 mod status;
 mod swap;

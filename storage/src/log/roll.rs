@@ -12,7 +12,8 @@ use crate::segment::{IndexBuilder, Segment};
 
 impl Log {
     /// Whether the batch with `header` must go into a new segment, when the active one has `size` bytes: because of
-    /// `segment.bytes`, `segment.ms`, a full index, or an offset that the indexes cannot express.
+    /// `segment.bytes`, `segment.ms`, a full index, an offset that the indexes cannot express, or a last block that
+    /// cannot be read.
     pub(super) fn is_roll_due(
         writer: &mut Writer,
         active: &Segment,
@@ -27,6 +28,7 @@ impl Log {
         let grown = u64::from(size) + header.size_in_bytes() as u64;
         let segment_ms = config.max_segment_ms() - writer.roll_clock.jitter_ms(config);
         grown > u64::from(config.segment_bytes)
+            || active.ends_in_bad_block()
             || active.offset_index.is_full()
             || active.time_index.is_full()
             || !can_index(active.base_offset(), header.last_offset())

@@ -177,12 +177,13 @@ impl Log {
             Some(reached) => reached,
             None => self.examine(segments, index, cursor.offset, device)?,
         };
-        Ok(match reached.position < end.position {
-            true => ScrubCursor {
+        Ok(if reached.position < end.position {
+            ScrubCursor {
                 offset: reached.offset.min(end.offset),
                 position: Some((Arc::downgrade(segment), reached.position)),
-            },
-            false => ScrubCursor::at(end.offset),
+            }
+        } else {
+            ScrubCursor::at(end.offset)
         })
     }
 
@@ -195,6 +196,11 @@ impl Log {
         device: &mut Device,
     ) -> Result<Boundary, ReadError> {
         let segment = &segments.as_slice()[index];
+        let position = segment.indexed_position(offset, segment.size());
+        if device.has_spreading_errors(segment, position as usize)? {
+            let reason = "megabytes of it cannot be read; replace the disk";
+            return Err(StorageError::corrupt(segment.path(), reason).into());
+        }
         let mut flaws = Vec::new();
         let (start, reached) = self.walk_checked(segments, index, offset, |batches| {
             let start = batches.position() as usize;
@@ -333,9 +339,12 @@ fn check_on_device(
     device: &mut Device,
 ) -> Result<Option<Boundary>, StorageError> {
     let known = cursor.position_in(segment);
-    let start = known.unwrap_or_else(|| match cursor.offset > segment.base_offset() {
-        true => segment.indexed_position(cursor.offset, end.position as u32) as usize,
-        false => 0,
+    let start = known.unwrap_or_else(|| {
+        if cursor.offset > segment.base_offset() {
+            segment.indexed_position(cursor.offset, end.position as u32) as usize
+        } else {
+            0
+        }
     });
     let Some((bytes, len)) = read_stretch(segment, start..end.position, device)? else {
         return Ok(None);
@@ -346,9 +355,10 @@ fn check_on_device(
         None if start == 0 => Some(segment.base_offset()),
         None => offset_at(0).filter(|first| *first <= cursor.offset),
     };
-    let end_offset = match start + len == end.position {
-        true => Some(end.offset),
-        false => offset_at(len),
+    let end_offset = if start + len == end.position {
+        Some(end.offset)
+    } else {
+        offset_at(len)
     };
     let Some((base_offset, end_offset)) = base_offset.zip(end_offset) else {
         return Ok(None);

@@ -19,7 +19,7 @@ use crate::errors::StorageError;
 use crate::log::{Log, ScrubCursor};
 use crate::log_dir::LogDir;
 use crate::log_manager::LogManager;
-use crate::types::TopicPartition;
+use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
 /// A log with any data counts as so many bytes, for its files and the seeks to them.
 const MIN_LOG_BYTES: u64 = 64 << 10;
@@ -124,9 +124,10 @@ impl Scrub {
                 (pass, saves) = (pass.next(now_ms), true);
                 self.look(logs, &pass, now_ms);
             }
-            rest = match self.log_dir.is_slow.load(Relaxed) {
-                true => began.elapsed() * SLOW_DISK_REST_FACTOR,
-                false => began.elapsed() * REST_FACTOR,
+            rest = if self.log_dir.is_slow.load(Relaxed) {
+                began.elapsed() * SLOW_DISK_REST_FACTOR
+            } else {
+                began.elapsed() * REST_FACTOR
             };
         }
         let until_due = millis(pass.due_ms(interval_ms, self.work) - now_ms);
@@ -166,7 +167,14 @@ impl Scrub {
                 let Some(name) = self.queue.pop() else {
                     return true;
                 };
-                let end_offset = logs.get(&name).map_or(0, |log| log.log_end_offset());
+                let log = logs.get(&name);
+                if let Some(log) = log
+                    .as_ref()
+                    .filter(|_| *name.topic == *CLUSTER_METADATA_TOPIC)
+                {
+                    log.scrub_snapshots();
+                }
+                let end_offset = log.map_or(0, |log| log.log_end_offset());
                 (pass.log, self.cursor) = (Some((name, 0..end_offset)), ScrubCursor::default());
                 continue;
             };

@@ -11,6 +11,7 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use highwater_host::clock::{self, Instant};
@@ -83,6 +84,8 @@ pub(crate) struct ScrubRecord {
     pub(super) known: Mutex<Known>,
     /// What was last written. Held while the file is written.
     in_file: Mutex<Stored>,
+    /// Of the metadata log, if that is here.
+    pub(crate) has_damaged_snapshot: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -100,6 +103,7 @@ impl ScrubRecord {
         let read = read.inspect_err(|error| tracing::warn!(%error, "the scrub begins anew"));
         let stored = read.ok().flatten().unwrap_or_default();
         Self {
+            has_damaged_snapshot: AtomicBool::new(false),
             in_file: Mutex::new(stored.clone()),
             known: Mutex::new(Known {
                 stored,

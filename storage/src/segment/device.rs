@@ -7,12 +7,13 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 
+use highwater_host::salvage::{MAX_UNREADABLE_BYTES, is_bad_block};
 use highwater_host::{fs, system};
-use rustix::io::Errno;
 
 use super::Segment;
 use crate::errors::{Retired, StorageError};
 use crate::mapped_file::{MappedFile, is_resident};
+use crate::record_batch::{Batches, verify_crc};
 
 /// The most that one call reads. The file system keeps appends to the file waiting meanwhile.
 const PIECE_BYTES: usize = 128 << 10;
@@ -36,9 +37,10 @@ impl Device {
         let read = self.fill(&path, &mut bytes, positions.start);
         segment.direct_reads.fetch_sub(1, Relaxed);
         // Checked afterwards: a file is retired before it is shortened, and before its path is given to another.
-        let read = match segment.is_retired() {
-            true => Err(io::Error::new(io::ErrorKind::Interrupted, Retired)),
-            false => read,
+        let read = if segment.is_retired() {
+            Err(io::Error::new(io::ErrorKind::Interrupted, Retired))
+        } else {
+            read
         };
         match read {
             Ok(()) => Ok(Some(bytes)),
@@ -71,6 +73,25 @@ impl Device {
         Ok(all)
     }
 
+    /// Whether so much of `segment` behind `start` cannot be read that reading it as a consumer does might take the log
+    /// offline.
+    pub(crate) fn has_spreading_errors(
+        &mut self,
+        segment: &Segment,
+        start: usize,
+    ) -> Result<bool, StorageError> {
+        let end = (start + MAX_UNREADABLE_BYTES).min(segment.size() as usize);
+        let mut unreadable = 0;
+        for piece in pieces(start..end, PIECE_BYTES) {
+            if self.read(segment, piece.clone())?.is_none() {
+                for page in pieces(piece, system::page_size()) {
+                    unreadable += self.read(segment, page.clone())?.map_or(page.len(), |_| 0);
+                }
+            }
+        }
+        Ok(unreadable > MAX_UNREADABLE_BYTES / 2)
+    }
+
     /// Reads the indexes of `segment`, and has those rebuilt that the device cannot read. Returns whether there are any.
     /// Wrong entries are noticed when they are used.
     pub(crate) fn check_indexes(&mut self, segment: &Segment) -> bool {
@@ -84,6 +105,26 @@ impl Device {
             segment.txn_index.note_damage();
         }
         is_sparse_bad || is_txns_bad
+    }
+
+    /// Whether the file of batches at `path`, which never changes, has a batch that is damaged or cannot be read.
+    pub(crate) fn has_damaged_batch(&mut self, path: &Path) -> io::Result<bool> {
+        let len = path.metadata()?.len() as usize;
+        let mut unchecked = Vec::new();
+        for piece in pieces(0..len, PIECE_BYTES) {
+            let known = unchecked.len();
+            unchecked.resize(known + piece.len(), 0);
+            match self.fill(path, &mut unchecked[known..], piece.start) {
+                Err(error) if is_bad_block(&error) => return Ok(true),
+                read => read?,
+            }
+            let mut batches = Batches::new(&unchecked);
+            if !batches.all(|it| it.is_ok_and(|(_, batch)| verify_crc(batch).is_ok())) {
+                return Ok(true);
+            }
+            unchecked.drain(..batches.position());
+        }
+        Ok(!unchecked.is_empty())
     }
 
     /// Other errors say nothing of the device: an index may be absent, or be replaced meanwhile.
@@ -127,15 +168,6 @@ impl Segment {
             is_resident(cached) && *cached != stored[page.start - start..page.end - start]
         }))
     }
-}
-
-/// Unlike a read through the page cache, a direct one passes on the kinds of the block layer: ENODATA for a bad sector,
-/// and EILSEQ for a failed integrity check.
-fn is_bad_block(error: &io::Error) -> bool {
-    matches!(
-        Errno::from_io_error(error),
-        Some(Errno::IO | Errno::NODATA | Errno::ILSEQ | Errno::BADMSG)
-    )
 }
 
 /// Cuts `positions` at the multiples of `size`.

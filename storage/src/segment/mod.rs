@@ -48,8 +48,8 @@ pub(crate) use file_names::{
     CLEANED_SUFFIX, DELETED_SUFFIX, INDEX_SUFFIX, LOG_FIRST, LOG_LAST, LOG_SUFFIX, SWAP_SUFFIX,
     TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, base_offset_of, file_name,
 };
-use highwater_host::fs;
 use highwater_host::read_errors::unreadable;
+use highwater_host::{fs, salvage};
 pub(crate) use index_builder::IndexBuilder;
 use parking_lot::Mutex;
 
@@ -230,6 +230,17 @@ impl Segment {
             write()
         };
         written.map_err(|error| StorageError::io("append to", self.path(), error))
+    }
+
+    /// Whether the last block cannot be read, which is tried before the first append and after any bad block. An append
+    /// would have to overwrite the records there, although the error may pass.
+    pub(crate) fn ends_in_bad_block(&self) -> bool {
+        let size = self.size();
+        let fails =
+            || (self.log.file()).is_ok_and(|it| salvage::fails_to_read(&it, (size - 1).into()));
+        size > 0
+            && (size == self.appended_from || self.log.has_bad_blocks())
+            && highwater_host::aside::run(fails)
     }
 
     /// Writes `batches` over the bytes at `position`: damaged ones, which no reader was given, or the same ones.

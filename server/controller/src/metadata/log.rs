@@ -9,6 +9,7 @@ use arc_swap::ArcSwap;
 use bytes::Bytes;
 use highwater_host::fs;
 use highwater_replication::cluster::MetadataRecord;
+use highwater_storage::record_batch::BatchHeader;
 use highwater_storage::{Log, StorageError, TopicId};
 use tokio::sync::watch;
 
@@ -75,16 +76,17 @@ impl MetadataLog {
         self.high_watermark.send_if_modified(changed);
     }
 
-    /// The ids of the topics whose deletion is in the log, which a snapshot no longer tells. Reads the whole log.
+    /// The ids of the topics that were deleted in the batch with `offset` or later.
     ///
     /// # Errors
     /// When the log cannot be read.
-    pub fn deleted_topics(&self) -> Result<HashSet<TopicId>, MetadataError> {
+    pub fn topics_deleted_from(&self, offset: i64) -> Result<HashSet<TopicId>, MetadataError> {
         let (mut deleted, end_offset) = (HashSet::new(), self.log.high_watermark());
-        let mut offset = self.log.log_start_offset();
+        let mut offset = offset.max(self.log.log_start_offset());
         while offset < end_offset {
             let read = self.log.read_copy(offset, READ_BYTES, end_offset)?;
-            let batches = split_batches(&read.records, offset)?;
+            let first = BatchHeader::parse(&read.records).map_or(offset, |it| it.base_offset);
+            let batches = split_batches(&read.records, first)?;
             offset = batches
                 .last()
                 .map_or(end_offset, |(last, _)| last.next_offset());

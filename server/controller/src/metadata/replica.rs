@@ -178,10 +178,11 @@ impl MetadataReplica {
         self.replay.in_transaction()
     }
 
-    /// Whether `max_bytes` were logged since the newest snapshot, or a batch among them is damaged. The image has what
-    /// that batch had, and a start needs no batch that a snapshot stands for.
+    /// Whether `max_bytes` were logged since the newest snapshot, or that or a batch among them is damaged. The image
+    /// has what they had, and a start needs no batch that a snapshot stands for.
     pub fn wants_snapshot(&self, max_bytes: u64) -> bool {
         self.bytes_since_snapshot >= max_bytes
+            || self.log().has_damaged_snapshot()
             || (self.bytes_since_snapshot > 0 && self.log().first_damage().is_some())
     }
 
@@ -304,6 +305,7 @@ impl MetadataReplica {
             self.log().note_repair(offsets);
         }
         snapshot::remove_older(self.dir(), &id)?;
+        self.log().on_snapshot_written(id.end_offset);
         Ok(Some(id))
     }
 

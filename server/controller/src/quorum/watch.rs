@@ -1,6 +1,7 @@
 //! Turns changes of openraft's metrics into events for the controller's thread, and does the upkeep that they call for.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::LogIdOptionExt as _;
 use openraft::ServerState;
@@ -15,6 +16,9 @@ use super::state_machine::StateMachine;
 use super::types::{Metrics, Raft, epoch_of, is_handing_over, is_membership_applied};
 use crate::quorum_state;
 use crate::raft_id::{node_id, node_ids};
+
+/// The scrub can make a snapshot due while the metadata does not change.
+const DAMAGE_POLL_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Follows openraft's metrics: reports each change of this node's [`Role`], keeps the roster and the copy marker
 /// current, and triggers a snapshot when one is due. Ends with a [`QuorumEvent::Failed`] when Raft fails or shuts down.
@@ -79,6 +83,7 @@ pub(super) async fn watch_consensus(
         tokio::select! {
             biased;
             changed = metrics.changed() => if changed.is_err() { break "Raft has shut down".to_owned() },
+            () = sleep(DAMAGE_POLL_INTERVAL) => {}
             () = sleep(lease), if role.is_ready && lease <= node.lease.limit() => {}
         }
     };

@@ -114,10 +114,24 @@ fn each_block_hides_only_its_batches_until_they_are_repaired() {
             log.sweep(NOW_MS).unwrap();
             repair(&log, &hidden);
             assert!(!setup.disk.has_any(&setup.segment()).unwrap());
-            assert!(std::fs::read(setup.segment()).unwrap() == stored(0..end));
+            let segments = files(&setup.fixture.dir(), ".log").into_iter();
+            assert!(
+                Vec::from_iter(segments.flat_map(|it| std::fs::read(it).unwrap()))
+                    == stored(0..end)
+            );
             log.close().unwrap();
         }
     }
+}
+
+#[test]
+fn an_append_after_a_start_leaves_a_bad_last_block_as_it_is() {
+    let (setup, log) = Setup::new(LogConfig::default());
+    setup.fail_block_at(position_of(COUNT) - 1);
+    log.close().unwrap();
+    let log = setup.fixture.open_with(true, COUNT);
+    append(&log, &record(COUNT)).unwrap();
+    assert!(setup.disk.has_any(&setup.segment()).unwrap());
 }
 
 #[test]
@@ -250,7 +264,7 @@ fn a_bad_block_in_any_other_file_changes_no_answer() {
 fn filler_is_never_sent_in_the_place_of_records_that_were_checked() {
     let spoilers: [fn(&Log, &Bytes); 2] = [
         |_, records| drop(std::hint::black_box(records.to_vec())),
-        |log, _| drop(append(log, &record(COUNT)).unwrap()),
+        |log, _| _ = append(log, &record(COUNT)).unwrap(),
     ];
     for spoil in spoilers {
         let (setup, log) = Setup::new(LogConfig::default());

@@ -99,7 +99,7 @@ fn fill(log: &Log, count: usize, bytes: usize) {
     let mut builder = RecordBatchBuilder::new();
     builder.append(NOW_MS, None, Some(&vec![7; bytes]));
     let batch = builder.build().unwrap();
-    (0..count).for_each(|_| drop(append(log, &batch).unwrap()));
+    (0..count).for_each(|_| _ = append(log, &batch).unwrap());
 }
 
 fn large_batches() -> LogConfig {
@@ -238,7 +238,7 @@ fn a_log_that_is_truncated_and_written_again_meanwhile_keeps_its_new_batches() {
     let writer = Arc::clone(&log);
     *device.meanwhile.lock() = Some(Box::new(move || {
         writer.truncate_to(2).unwrap();
-        (2..5).for_each(|number| drop(append(&writer, &batch(number, 1)).unwrap()));
+        (2..5).for_each(|number| _ = append(&writer, &batch(number, 1)).unwrap());
     }));
     scrub_all(&log);
     assert_eq!(read_all(&log, 2), [2, 3, 4].map(|it| (it, it.to_string())));

@@ -86,7 +86,7 @@ fn the_log_tells_which_topics_were_deleted() {
     let records = [RemoveTopicRecord { topic_id: id.0 }.into()];
     let deleted = data_batch(&records, 3, 3, NOW_MS).expect("a batch");
     replica.append(&deleted, 3, NOW_MS).expect("appended");
-    let found = replica.metadata_log().deleted_topics().expect("read");
+    let found = replica.metadata_log().topics_deleted_from(0).expect("read");
     assert_eq!(Vec::from_iter(found), [id]);
 }
 
@@ -324,5 +324,32 @@ fn damage_that_the_scrub_finds_is_replaced_by_a_snapshot_of_the_image() {
     replica.write_snapshot(NOW_MS).expect("written");
     assert_eq!((log.first_damage(), log.repairs().len()), (None, 1));
     drop((replica, log));
+    assert_eq!(**open(dir.path()).image(), *image);
+}
+
+#[test]
+fn a_snapshot_that_the_scrub_finds_damaged_is_written_again() {
+    use std::os::unix::fs::FileExt as _;
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut replica = open(dir.path());
+    let append = |replica: &mut MetadataReplica, name| {
+        let records = batches(replica, 1, &[name]);
+        replica.append(&records, 1, NOW_MS).expect("appended");
+    };
+    append(&mut replica, "a");
+    let id = replica.write_snapshot(NOW_MS).expect("written");
+    append(&mut replica, "b");
+    replica.log().scrub_snapshots();
+    assert!(!replica.wants_snapshot(u64::MAX));
+    let path = id.expect("a snapshot").path(replica.dir());
+    let file = std::fs::File::options().write(true).open(path);
+    file.and_then(|file| file.write_all_at(b"damage", 120))
+        .expect("written");
+    replica.log().scrub_snapshots();
+    assert!(replica.wants_snapshot(u64::MAX));
+    replica.write_snapshot(NOW_MS).expect("written");
+    assert!(!replica.log().has_damaged_snapshot());
+    let image = replica.image().clone();
+    drop(replica);
     assert_eq!(**open(dir.path()).image(), *image);
 }

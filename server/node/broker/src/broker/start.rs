@@ -210,7 +210,9 @@ impl RunningBroker {
         warn_of_outranked_settings(&broker.config, &image);
         if has_crashed {
             let deleted_topics = || {
-                let deleted = broker.controller.metadata_log().deleted_topics();
+                // Earlier deletions were carried out, so an operator has put such a log there.
+                let metadata_log = broker.controller.metadata_log();
+                let deleted = metadata_log.topics_deleted_from(stored.offset());
                 deleted.unwrap_or_else(|error| {
                     tracing::warn!(%error, "cannot read which topics were deleted; their logs are only set aside");
                     Default::default()

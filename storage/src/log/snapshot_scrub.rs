@@ -1,0 +1,62 @@
+//! The [scrub](super::scrub) of the metadata's snapshots. Only a start reads them, when it is too late to write them again.
+
+use std::io;
+use std::sync::atomic::Ordering::Relaxed;
+
+use highwater_host::fs;
+
+use super::Log;
+use crate::segment::device::Device;
+
+impl Log {
+    /// Reads the snapshots beside this metadata log from the device. An error is only logged.
+    pub fn scrub_snapshots(&self) {
+        let find_damaged = || -> io::Result<_> {
+            for entry in fs::read_dir(self.dir())? {
+                let path = entry?.path();
+                if path.extension().is_some_and(|it| it == "checkpoint")
+                    && Device::default().has_damaged_batch(&path)?
+                {
+                    return Ok(Some(path));
+                }
+            }
+            Ok(None)
+        };
+        match find_damaged() {
+            Ok(None) => {}
+            Ok(Some(path)) => {
+                tracing::error!(snapshot = %path.display(), "a snapshot is damaged, so a new one is written; check the disk");
+                self.location()
+                    .log_dir
+                    .scrub
+                    .has_damaged_snapshot
+                    .store(true, Relaxed);
+            }
+            // A newer one has taken its place.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => tracing::warn!(%error, "cannot scrub the metadata's snapshots"),
+        }
+    }
+
+    /// Whether the [scrub](Self::scrub_snapshots) has found a snapshot that a new one has yet to replace.
+    pub fn has_damaged_snapshot(&self) -> bool {
+        self.location()
+            .log_dir
+            .scrub
+            .has_damaged_snapshot
+            .load(Relaxed)
+    }
+
+    /// Notes that the snapshot at `end_offset` has replaced all others.
+    pub fn on_snapshot_written(&self, end_offset: i64) {
+        if self
+            .location()
+            .log_dir
+            .scrub
+            .has_damaged_snapshot
+            .swap(false, Relaxed)
+        {
+            self.note_repair(0..end_offset);
+        }
+    }
+}

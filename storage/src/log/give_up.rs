@@ -58,7 +58,7 @@ impl Log {
     }
 
     /// As [`Self::give_up`], for a leader of whose damaged `offsets` no follower has a copy. It does so only if they are
-    /// not committed and the start has found them, so that nobody was or will be told that they are written.
+    /// not committed and were written before the start, so that nobody was or will be told that they are written.
     ///
     /// # Errors
     /// When the log is closed, or cannot be read or written.
@@ -67,14 +67,18 @@ impl Log {
         offsets: &Range<i64>,
         now_ms: i64,
     ) -> Result<bool, StorageError> {
-        // Then a retry is no duplicate, and a coordinator writes its markers again.
-        let replayed_from = self.writer.lock().producers.incomplete_from;
-        if offsets.start < self.high_watermark()
-            || offsets.end > self.recovered_end_offset
-            || replayed_from.is_none_or(|from| from > offsets.start)
-        {
+        if offsets.start < self.high_watermark() || offsets.end > self.recovered_end_offset {
             return Ok(false);
         }
+        // The producers must forget these batches, so that a retry is no duplicate and a marker is written again.
+        let mut writer = self.writer.lock();
+        let from = writer
+            .producers
+            .incomplete_from
+            .get_or_insert(offsets.start);
+        *from = offsets.start.min(*from);
+        drop(writer);
+        self.replay_if_skipped(offsets)?;
         let reason = "which no other replica has, and which are not committed";
         self.replace_by_gap(offsets, |_| Ok(BTreeMap::new()), reason, now_ms)
     }

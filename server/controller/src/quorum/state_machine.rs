@@ -101,8 +101,13 @@ impl StateMachine {
     }
 
     /// Forces the metadata log to disk and notes how far it is, so that the next start has nothing to apply again.
+    /// Replaces a damaged snapshot, with which that start would fail.
     pub(super) fn close(&self) -> Result<(), MetadataError> {
-        let state = self.state.lock();
+        let mut state = self.state.lock();
+        if state.replica.log().has_damaged_snapshot() && !state.replica.in_transaction() {
+            let snapshot = state.build_snapshot()?;
+            self.store.on_snapshot_durable(snapshot.meta.last_log_id)?;
+        }
         state.replica.log().flush()?;
         self.store.set_applied(state.applied.clone())
     }

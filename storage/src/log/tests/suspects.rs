@@ -308,3 +308,17 @@ fn a_log_that_was_compacted_after_a_restart_remembers_that() {
     assert!(reopened(&fixture, log).was_compacted());
     assert!(!rewritten().1.was_compacted());
 }
+
+#[test]
+fn the_retry_of_a_batch_that_was_given_up_unasked_is_no_duplicate() {
+    let mut builder = RecordBatchBuilder::new().producer(7, 0, 0);
+    builder.append(NOW_MS, None, Some(b"v"));
+    let (fixture, sent) = (Fixture::new(LogConfig::default()), builder.build().unwrap());
+    let log = fixture.open();
+    append(&log, &sent).unwrap();
+    log.close().unwrap();
+    flip(&files(&fixture.dir(), ".log")[0], sent.len() - 2);
+    let log = fixture.open_with(true, 1);
+    assert!(log.give_up_if_uncommitted(&(0..1), NOW_MS).unwrap());
+    assert_eq!(append(&log, &sent).unwrap().base_offset, 1);
+}

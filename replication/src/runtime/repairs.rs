@@ -217,8 +217,7 @@ impl Repairer {
         }
         let (others, sources) = self.other_replicas(topic_id, topic_partition.partition);
         let (mut copies, mut differing) = (Copies::None, Vec::new());
-        let has_others = !others.is_empty();
-        if has_others && !attempts.tries.are_enough() {
+        if !others.is_empty() && !attempts.tries.are_enough() {
             copies = Copies::Unknown;
         }
         for broker in others {
@@ -241,17 +240,8 @@ impl Repairer {
             copies = copies.max(theirs);
         }
         if copies == Copies::None {
-            // Followers would wait at the damage for good, and so would all writes that need them.
-            let (offsets, blocks_followers) = (
-                offsets.clone(),
-                has_others && self.leads(topic_id, topic_partition.partition),
-            );
-            let settle = move |log: &Log| {
-                Ok(log.believe_batches(&offsets)?
-                    || (blocks_followers
-                        && log.give_up_if_uncommitted(&offsets, clock::now_ms())?))
-            };
-            if on_disk(log, settle).await? {
+            let offsets = offsets.clone();
+            if on_disk(log, move |log| log.believe_batches(&offsets)).await? {
                 return Ok(true);
             }
         }
@@ -310,14 +300,6 @@ impl Repairer {
             *offset = last.map_or(end, |(header, _)| header.next_offset());
         }
         true
-    }
-
-    fn leads(&self, topic_id: TopicId, index: i32) -> bool {
-        let image = self.context.image();
-        let partition = image
-            .topic_by_id(topic_id)
-            .and_then(|it| it.partition(index));
-        partition.is_some_and(|it| it.leader == Some(self.context.local_broker()))
     }
 
     /// Also returns those from which the log could be copied anew: the leader, or for the leader its in-sync followers.

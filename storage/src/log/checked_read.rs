@@ -125,24 +125,31 @@ impl Log {
     /// # Errors
     /// When the log is closed or cannot be read.
     pub fn check_damage_again(&self) -> Result<Vec<DamagedBatches>, StorageError> {
+        let mended = self.mended()?;
         // It may have gone without a repair, as when a read error has passed.
-        if let Some(last) = self.forget_mended()?.last() {
+        if let Some(last) = mended.last().filter(|it| it.end > self.log_start_offset()) {
             self.replay_if_skipped(last)?;
         }
+        self.forget_damage(&mended);
         Ok(self.damage())
     }
 
-    /// Takes what is no longer damaged off the list, and returns those offsets.
-    pub(super) fn forget_mended(&self) -> Result<Vec<Range<i64>>, StorageError> {
+    /// The listed offsets that are no longer damaged.
+    pub(super) fn mended(&self) -> Result<Vec<Range<i64>>, StorageError> {
         let mut mended = Vec::new();
         for DamagedBatches { offsets, .. } in self.damage() {
             let found = self.flaw_at(offsets.start)?;
             if found.is_none_or(|(_, flaw)| flaw.offsets.start != offsets.start) {
-                self.damage.change(|all| all.remove(&offsets.start));
                 mended.push(offsets);
             }
         }
         Ok(mended)
+    }
+
+    pub(super) fn forget_damage(&self, mended: &[Range<i64>]) {
+        for offsets in mended {
+            self.damage.change(|all| all.remove(&offsets.start));
+        }
     }
 
     /// The damage that hides `offset`, also if no read has met it yet. May wait for the disk.

@@ -53,49 +53,14 @@ impl Log {
     /// # Errors
     /// When the log is closed, or cannot be read or written.
     pub fn give_up(&self, offsets: &Range<i64>, now_ms: i64) -> Result<bool, StorageError> {
-        let markers = |bytes: &[u8]| self.lost_markers(offsets, bytes);
-        self.replace_by_gap(offsets, markers, "as an operator has asked", now_ms)
-    }
-
-    /// As [`Self::give_up`], for a leader of whose damaged `offsets` no follower has a copy. It does so only if they are
-    /// not committed and were written before the start, so that nobody was or will be told that they are written.
-    ///
-    /// # Errors
-    /// When the log is closed, or cannot be read or written.
-    pub fn give_up_if_uncommitted(
-        &self,
-        offsets: &Range<i64>,
-        now_ms: i64,
-    ) -> Result<bool, StorageError> {
-        if offsets.start < self.high_watermark() || offsets.end > self.recovered_end_offset {
-            return Ok(false);
-        }
-        // The producers must forget these batches, so that a retry is no duplicate and a marker is written again.
-        let mut writer = self.writer.lock();
-        let from = writer
-            .producers
-            .incomplete_from
-            .get_or_insert(offsets.start);
-        *from = offsets.start.min(*from);
-        drop(writer);
-        self.replay_if_skipped(offsets)?;
-        let reason = "which no other replica has, and which are not committed";
-        self.replace_by_gap(offsets, |_| Ok(BTreeMap::new()), reason, now_ms)
-    }
-
-    /// Leaves nothing at the damaged `offsets` but the `markers` that their bytes call for.
-    fn replace_by_gap(
-        &self,
-        offsets: &Range<i64>,
-        markers: impl FnOnce(&[u8]) -> Result<BTreeMap<i64, RecordBatchBuilder>, StorageError>,
-        reason: &str,
-        now_ms: i64,
-    ) -> Result<bool, StorageError> {
         let truncations = self.rewriting.lock().truncations;
         let Some((segment, flaw)) = self.same_flaw(offsets)? else {
             return Ok(false);
         };
-        let mut batches = markers(&segment.slice(flaw.positions.start, flaw.positions.end)?)?;
+        let mut batches = self.lost_markers(
+            offsets,
+            &segment.slice(flaw.positions.start, flaw.positions.end)?,
+        )?;
         // An empty batch ends each gap, by which other replicas know that nothing is missing by accident.
         for end in Vec::from_iter(batches.keys().copied().chain([offsets.end])) {
             if end > offsets.start {
@@ -114,10 +79,10 @@ impl Log {
         if is_given_up {
             tracing::warn!(
                 topic_partition = %self.topic_partition, first_offset = offsets.start, next_offset = offsets.end,
-                kept_in = %kept_in.display(), "gave up damaged records, {reason}"
+                kept_in = %kept_in.display(), "gave up damaged records, as an operator has asked"
             );
             self.replay_if_skipped(offsets)?;
-            self.forget_mended()?;
+            self.forget_damage(&self.mended()?);
         }
         Ok(is_given_up)
     }

@@ -314,6 +314,7 @@ impl Log {
         let from = load_snapshot(producers, replay, first_offset)?;
         end_compacted_transactions(producers, segments, from, replay.end_offset)?;
         let mut skipped: Vec<Skipped> = Vec::new();
+        let (mut next_offset, mut has_gap) = (from, false);
         let all = segments.as_slice().iter().enumerate();
         for (index, segment) in all.skip(segments.index_for(from)) {
             let expected = Expected {
@@ -333,7 +334,14 @@ impl Log {
                         Ok(batch)
                             if (from..replay.end_offset).contains(&batch.header.base_offset) =>
                         {
-                            skipped.iter_mut().for_each(|it| it.on_batch(&batch.header));
+                            has_gap |= batch.header.base_offset > next_offset;
+                            next_offset = batch.header.next_offset();
+                            // Otherwise the missing sequences may have been elsewhere.
+                            if let [only] = &mut skipped[..]
+                                && !has_gap
+                            {
+                                only.on_batch(&batch.header);
+                            }
                             if let Some(txn) =
                                 producers.apply(&batch.header, batches.bytes_of(&batch))
                             {
@@ -350,6 +358,8 @@ impl Log {
                         Err(fault) => {
                             let flaw = segment.skip_fault(batches, &fault)?;
                             if flaw.offsets.end > from.max(flaw.offsets.start) {
+                                has_gap |= flaw.offsets.start > next_offset;
+                                next_offset = flaw.offsets.end;
                                 skipped.push(Skipped::at(&flaw, producers, segments)?);
                             }
                         }

@@ -28,7 +28,7 @@ impl Log {
         let grown = u64::from(size) + header.size_in_bytes() as u64;
         let segment_ms = config.max_segment_ms() - writer.roll_clock.jitter_ms(config);
         grown > u64::from(config.segment_bytes)
-            || active.ends_in_bad_block()
+            || (size == active.size() && active.ends_in_bad_block())
             || active.offset_index.is_full()
             || active.time_index.is_full()
             || !can_index(active.base_offset(), header.last_offset())

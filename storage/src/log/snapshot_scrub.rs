@@ -47,16 +47,8 @@ impl Log {
             .load(Relaxed)
     }
 
-    /// Notes that the snapshot at `end_offset` has replaced all others.
-    pub fn on_snapshot_written(&self, end_offset: i64) {
-        if self
-            .location()
-            .log_dir
-            .scrub
-            .has_damaged_snapshot
-            .swap(false, Relaxed)
-        {
-            self.note_repair(0..end_offset);
-        }
+    /// As [`Self::has_damaged_snapshot`], for a caller that is about to write one. If that fails, the next scrub tells it again.
+    pub fn take_damaged_snapshot(&self) -> bool {
+        (self.location().log_dir.scrub.has_damaged_snapshot).swap(false, Relaxed)
     }
 }

@@ -94,7 +94,7 @@ impl Log {
         if offset < log_end_offset && self.active_segment()?.has_damage() {
             // Only the recovery point can tell a start where a log ends that ends in damage.
             self.checkpoint_flushed_below(self.log_end_offset())?;
-            self.forget_mended()?;
+            self.forget_damage(&self.mended()?);
             self.list_recovered_damage()?;
         }
         Ok(())

@@ -282,6 +282,7 @@ impl MetadataReplica {
         if self.in_transaction() || self.image.offset() < 0 {
             return Ok(None);
         }
+        let replaces_damaged = self.log().take_damaged_snapshot();
         let id = snapshot::write(
             self.dir(),
             &self.image,
@@ -305,7 +306,9 @@ impl MetadataReplica {
             self.log().note_repair(offsets);
         }
         snapshot::remove_older(self.dir(), &id)?;
-        self.log().on_snapshot_written(id.end_offset);
+        if replaces_damaged {
+            self.log().note_repair(0..id.end_offset);
+        }
         Ok(Some(id))
     }
 

@@ -83,7 +83,7 @@ pub(super) async fn watch_consensus(
         tokio::select! {
             biased;
             changed = metrics.changed() => if changed.is_err() { break "Raft has shut down".to_owned() },
-            () = sleep(DAMAGE_POLL_INTERVAL) => {}
+            () = sleep(DAMAGE_POLL_INTERVAL) => snapshot_asked_at = None,
             () = sleep(lease), if role.is_ready && lease <= node.lease.limit() => {}
         }
     };

@@ -284,21 +284,6 @@ fn a_search_by_time_passes_damage_that_the_index_has_times_for() {
 }
 
 #[test]
-fn only_damage_that_is_not_committed_is_given_up_unasked() {
-    for (high_watermark, is_given_up) in [(9, true), (10, false)] {
-        let (fixture, log) = with(LogConfig::default(), run(0..10, 0, 0));
-        drop(log);
-        flip(&files(&fixture.dir(), ".log")[0], 10 * size() - 2);
-        let log = fixture.open_after_crash(10);
-        log.set_high_watermark(high_watermark);
-        assert_eq!(
-            log.give_up_if_uncommitted(&(9..10), NOW_MS).unwrap(),
-            is_given_up
-        );
-    }
-}
-
-#[test]
 fn a_log_that_was_compacted_after_a_restart_remembers_that() {
     let (mut fixture, log) = with(compacted(), run(0..30, 0, 0));
     let log = reopened(&fixture, log);
@@ -307,18 +292,4 @@ fn a_log_that_was_compacted_after_a_restart_remembers_that() {
     fixture.config = LogConfig::default();
     assert!(reopened(&fixture, log).was_compacted());
     assert!(!rewritten().1.was_compacted());
-}
-
-#[test]
-fn the_retry_of_a_batch_that_was_given_up_unasked_is_no_duplicate() {
-    let mut builder = RecordBatchBuilder::new().producer(7, 0, 0);
-    builder.append(NOW_MS, None, Some(b"v"));
-    let (fixture, sent) = (Fixture::new(LogConfig::default()), builder.build().unwrap());
-    let log = fixture.open();
-    append(&log, &sent).unwrap();
-    log.close().unwrap();
-    flip(&files(&fixture.dir(), ".log")[0], sent.len() - 2);
-    let log = fixture.open_with(true, 1);
-    assert!(log.give_up_if_uncommitted(&(0..1), NOW_MS).unwrap());
-    assert_eq!(append(&log, &sent).unwrap().base_offset, 1);
 }

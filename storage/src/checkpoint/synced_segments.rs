@@ -4,12 +4,13 @@
 //! So each entry is a hash of a path and of what tells the file there from its copies, eight bytes big-endian. The file
 //! therefore needs no sync, no checksum and no removal.
 
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
 
 use highwater_host::fs;
 
-use super::META_PROPERTIES;
+use super::{META_PROPERTIES, PARTITION_METADATA};
 use crate::errors::if_found;
 
 const SYNCED_SEGMENTS: &str = "synced-segments";
@@ -21,6 +22,8 @@ pub(crate) enum SyncedPath {
     Segment(PathBuf),
     /// A partition's directory at the last clean stop, until a file comes into it or leaves it.
     Folder(PathBuf),
+    /// A partition's directory, with all that it came with. Unlike `Folder`, it holds while the log is written.
+    Partition(PathBuf),
     /// The log directory, with all that it came with.
     LogDir(PathBuf),
 }
@@ -33,6 +36,10 @@ impl SyncedPath {
             Self::Segment(path) => (path, fs::change_id(path).ok()?).hash(&mut hasher),
             Self::Folder(path) => {
                 (path, fs::birth(path).ok(), fs::change_id(path).ok()).hash(&mut hasher);
+            }
+            Self::Partition(path) => {
+                let topic_id = fs::change_id(path.join(PARTITION_METADATA));
+                (path, topic_id.ok(), fs::birth(path).ok()).hash(&mut hasher);
             }
             // A restore may keep the directory itself, which is often a mount point.
             Self::LogDir(path) => {
@@ -66,8 +73,8 @@ impl SyncedSegments {
     /// Writes the file with these entries and `more`. A failure, as on a full disk, is only logged.
     pub(crate) fn write_with(&self, log_dir: &Path, more: impl IntoIterator<Item = SyncedPath>) {
         let more = more.into_iter().filter_map(|synced| synced.hash());
-        let hashes = self.0.iter().copied().chain(more);
-        let bytes = Vec::from_iter(hashes.flat_map(u64::to_be_bytes));
+        let hashes = BTreeSet::from_iter(self.0.iter().copied().chain(more));
+        let bytes = Vec::from_iter(hashes.into_iter().flat_map(u64::to_be_bytes));
         if let Err(error) = fs::write(log_dir.join(SYNCED_SEGMENTS), bytes) {
             tracing::info!(log_dir = %log_dir.display(), %error, "cannot write {SYNCED_SEGMENTS}");
         }

@@ -8,8 +8,8 @@
 //! | a log counts as copied | if |
 //! |---|---|
 //! | with its whole log directory | [`SyncedSegments`] has neither that directory nor the log's active segment |
-//! | after a clean shutdown | it does not have the log's folder |
-//! | after a crash | the log has no recovery point |
+//! | after a clean shutdown | it does not have the log's folder with the files that are in it now |
+//! | after a crash | it does not have the log's folder with its `partition.metadata`, or the log has no recovery point |
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -39,7 +39,7 @@ pub(crate) struct CopiedFiles {
     has_own_files: AtomicBool,
     /// The logs that have yet to be synced. The lock is held meanwhile, and taken before those of any log.
     logs: Mutex<Vec<Weak<Log>>>,
-    /// Whether the directory has an entry in [`SyncedSegments`].
+    /// Whether the directory and each of its logs has an entry in [`SyncedSegments`].
     is_listed: AtomicBool,
 }
 
@@ -71,12 +71,14 @@ impl LogDir {
             !(self.synced_segments).contains(&SyncedPath::Folder(dir.to_owned()))
         } else {
             self.recovery_points.get(name).is_none()
+                || !(self.synced_segments).contains(&SyncedPath::Partition(dir.to_owned()))
         }
     }
 
     /// Leaves `log`, which [may be copied](Self::may_be_copied) and was just opened, to [`Self::sync_copied_logs`]. The
     /// metadata log is synced at once.
     pub(crate) fn add_copied(&self, log: &Arc<Log>) -> Result<(), StorageError> {
+        self.on_new_folder();
         if self.copied.is_whole_dir && log.synced_place.lock().place.is_some() {
             return Ok(());
         }
@@ -144,15 +146,30 @@ impl LogDir {
         !self.copied.has_own_files.load(SeqCst) && self.copied.logs.lock().is_empty()
     }
 
-    /// Spares the next start the syncs, if they are done. All logs must have been opened.
-    pub(crate) fn list_as_synced(&self) {
-        if self.has_synced_copies()
-            && self.check_not_gone().is_ok()
-            && !self.copied.is_listed.swap(true, SeqCst)
-        {
-            let entry = SyncedPath::LogDir(self.path().to_owned());
-            self.synced_segments.write_with(self.path(), [entry]);
+    /// Notes that [`Self::list_as_synced`] has another log to list.
+    pub(crate) fn on_new_folder(&self) {
+        self.copied.is_listed.store(false, SeqCst);
+    }
+
+    /// Spares the next start the syncs of the directory and of its `logs`, if they are done. All logs must have been
+    /// opened.
+    pub(crate) fn list_as_synced(&self, logs: impl FnOnce() -> Vec<Arc<Log>>) {
+        if self.check_not_gone().is_err() || self.copied.is_listed.swap(true, SeqCst) {
+            return;
         }
+        // Before the check, so that it covers a log that is opened meanwhile.
+        let logs = logs();
+        if self.has_synced_copies() {
+            (self.synced_segments).write_with(self.path(), self.lasting_entries(&logs));
+        } else {
+            self.on_new_folder();
+        }
+    }
+
+    /// The entries of the directory and its `logs` that still hold after a crash.
+    pub(crate) fn lasting_entries(&self, logs: &[Arc<Log>]) -> Vec<SyncedPath> {
+        let folders = logs.iter().map(|log| SyncedPath::Partition(log.dir()));
+        Vec::from_iter(folders.chain([SyncedPath::LogDir(self.path().to_owned())]))
     }
 }
 

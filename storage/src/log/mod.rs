@@ -392,6 +392,7 @@ impl Log {
                 write_partition_metadata(&self.location().dir, topic_id, durability)?;
                 *known = Some(topic_id);
                 self.is_topic_id_new.store(true, Ordering::Release);
+                self.location().log_dir.on_new_folder();
                 Ok(())
             }
         }

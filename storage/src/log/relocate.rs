@@ -139,6 +139,7 @@ impl Log {
                 .store(synced.end_offset, Ordering::Release);
             writer.tail_is_dirty = false;
             self.location.store(Arc::new(to));
+            target.on_new_folder();
             self.forget_mark(&mut rewrites, &mut writer);
         }
         // Also after a failed rename, because the old segments are retired either way.

@@ -102,7 +102,9 @@ impl LogManager {
         self.write_missing_recovery_points();
         self.write_missing_log_starts();
         self.look_for_lost_dirs();
-        self.dirs.iter().for_each(|dir| dir.list_as_synced());
+        for log_dir in &self.dirs {
+            log_dir.list_as_synced(|| self.logs_where(|log| log.lies_in(log_dir)));
+        }
         second
     }
 

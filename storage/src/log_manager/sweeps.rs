@@ -47,7 +47,7 @@ impl LogManager {
     pub fn sync_copied_logs(&self, dir: usize) {
         if let Some(log_dir) = self.dirs.get(dir) {
             match log_dir.sync_copied_logs() {
-                Ok(()) => log_dir.list_as_synced(),
+                Ok(()) => log_dir.list_as_synced(|| self.logs_where(|log| log.lies_in(log_dir))),
                 Err(error) => tracing::error!(%error, "flush failed"),
             }
         }
@@ -161,7 +161,7 @@ impl LogManager {
     fn write_synced_segments(&self, log_dir: &LogDir) {
         let (logs, mut synced) = (self.logs_where(|log| log.lies_in(log_dir)), Vec::new());
         if log_dir.has_synced_copies() {
-            synced.push(SyncedPath::LogDir(log_dir.path().to_owned()));
+            synced.extend(log_dir.lasting_entries(&logs));
             synced.extend(logs.iter().map(|log| SyncedPath::Folder(log.dir())));
             let segments = logs.iter().filter_map(|log| log.synced_active_segment());
             synced.extend(segments.map(SyncedPath::Segment));

@@ -27,6 +27,7 @@ fn stored(is_clean: bool) -> tempfile::TempDir {
         (0..30).for_each(|value| _ = append(&log, &batch(value, 1)).unwrap());
         log.flush().unwrap();
     }
+    logs.sync_copied_logs(0);
     logs.write_checkpoints().unwrap();
     if is_clean {
         logs.close(1).unwrap();
@@ -99,10 +100,6 @@ fn a_single_log_that_was_put_here_is_synced_and_no_other() {
         let root = stored(is_clean);
         let root = root.path();
         copy_in_place(&root.join("b-0"));
-        if !is_clean {
-            let log_dir = LogDir::open(root).unwrap();
-            (log_dir.recovery_points.remove(&TopicPartition::new("b", 0))).unwrap();
-        }
         let (_, for_record) = start_and_acknowledge(root);
         assert!(for_record.contains(&root.join("b-0/partition.metadata")));
         assert!(for_record.contains(&first_segment(root, "b")));

@@ -64,6 +64,8 @@ pub(crate) struct Oracle {
     pub(crate) may_withhold: Range<i64>,
     /// Offsets about which any answer passes.
     pub(crate) unjudged: Range<i64>,
+    /// Whether a transaction that is open across those offsets may be aborted too.
+    pub(crate) may_abort_across: bool,
 }
 
 /// The first request that a replica has refused, or could not answer yet, although it may not do that for good.
@@ -133,9 +135,13 @@ impl Oracle {
         later.find(|it| it.producer_id == record.producer_id && it.begun_at.is_some())
     }
 
-    /// Whether the marker that decides on `record` is left out.
+    /// Whether the marker that decides on `record` is left out, or may seem to be.
     fn is_outcome_unjudged(&self, record: &Acknowledged) -> bool {
-        (self.next_marker(record)).is_some_and(|it| self.unjudged.contains(&it.record.offset))
+        self.next_marker(record).is_some_and(|marker| {
+            let open = record.record.offset..marker.record.offset;
+            self.unjudged.contains(&open.end)
+                || (self.may_abort_across && open.contains(&self.unjudged.start))
+        })
     }
 
     /// Checks a whole `log` without damage, and remembers its batches.

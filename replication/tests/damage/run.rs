@@ -39,6 +39,8 @@ pub(crate) fn run(case: &Case<'_>, unjudged: Range<i64>) -> Result<(), Failure> 
             cluster,
         };
         run.oracle.may_withhold = case.may_withhold();
+        // Only a snapshot of the producers would show that a transaction goes on behind a hole.
+        run.oracle.may_abort_across = !unjudged.is_empty() && case.event.is_power_cut();
         run.oracle.unjudged = unjudged;
         run.install();
         run.damage_and_event().await?;

@@ -57,7 +57,7 @@ pub(crate) struct LeaderEpochCache {
     pub(crate) has_starts_in_gaps: bool,
     /// Whether the file that was read had a checksum.
     pub(crate) was_sealed: bool,
-    /// The latest epoch, if the start has learnt it from the last batch alone.
+    /// The latest epoch, if the start has learnt it from the last batch alone, until the partition has a leader.
     pub(crate) unconfirmed: Option<EpochEntry>,
     /// The entries ascend, so they cannot have the epochs of the batches before one whose epoch is lower, as in a log
     /// that has come from another cluster. This is the last such offset that is known.
@@ -181,6 +181,7 @@ impl LeaderEpochCache {
     /// Drops the epochs that begin at `end_offset` or later.
     pub(crate) fn truncate_from_end(&mut self, end_offset: i64) {
         self.unchecked_below = self.unchecked_below.min(end_offset);
+        self.unconfirmed.take_if(|it| it.start_offset >= end_offset);
         let keep = self
             .entries
             .partition_point(|entry| entry.start_offset < end_offset);
@@ -229,7 +230,7 @@ impl LeaderEpochCache {
     pub(crate) fn clear(&mut self) {
         self.file_is_stale |= self.last_deleted.take().is_some() || !self.entries.is_empty();
         self.entries.clear();
-        self.unchecked_below = 0;
+        (self.unchecked_below, self.unconfirmed) = (0, None);
     }
 
     /// Drops the epochs outside a log that spans `start_offset` to `end_offset`. The file may keep them until the next
@@ -237,6 +238,12 @@ impl LeaderEpochCache {
     pub(crate) fn trim(&mut self, start_offset: i64, end_offset: i64) {
         self.truncate_from_end(end_offset);
         self.truncate_from_start(start_offset);
+    }
+
+    /// Notes that a crashed process has flushed the log only below `recovery_point`, and so may not have synced the file.
+    pub(crate) fn on_crashed_at(&mut self, recovery_point: i64) {
+        self.file_is_unsynced |=
+            (self.latest()).is_some_and(|it| it.start_offset >= recovery_point.max(1));
     }
 
     /// Whether `leader-epoch-checkpoint` is out of date or not yet forced to disk, so that [`Self::flush`] has work.

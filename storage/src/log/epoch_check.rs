@@ -368,23 +368,4 @@ impl Log {
         );
         LeaderEpochCache::flush_shared(&self.epochs)
     }
-
-    /// Tells the log the partition's present `leader_epoch`. If the start has learnt a later one from the last batch
-    /// alone, that batch counts as damaged, so that it cannot win an election. May wait for the disk then.
-    ///
-    /// # Errors
-    /// When the log cannot be read, or its checkpoint cannot be written.
-    pub fn doubt_epochs_above(&self, leader_epoch: LeaderEpoch) -> Result<(), StorageError> {
-        if self.epochs.read().unconfirmed.is_none() {
-            return Ok(());
-        }
-        let mut epochs = self.epochs.write();
-        let Some(entry) = (epochs.unconfirmed.take()).filter(|it| it.epoch > leader_epoch.0) else {
-            return Ok(());
-        };
-        epochs.truncate_from_end(entry.start_offset);
-        drop(epochs);
-        self.flaw_at(entry.start_offset)?;
-        LeaderEpochCache::flush_shared(&self.epochs)
-    }
 }

@@ -101,9 +101,13 @@ impl Log {
         self.was_opened_with_evidence
     }
 
-    /// Whether the log has no hole, is no unfinished copy, and is not known to have lost synced records at its end.
+    /// Whether the log has no hole, is no unfinished copy, is not known to have lost synced records at its end, and does
+    /// not end in an [unconfirmed epoch](super::doubted_end).
     pub fn is_whole(&self) -> bool {
-        self.outdated_log().is_none() && !self.is_incomplete() && self.first_hole().is_none()
+        self.outdated_log().is_none()
+            && !self.is_incomplete()
+            && self.first_hole().is_none()
+            && self.unconfirmed_offset().is_none()
     }
 
     /// Whether each `acks=all` batch that has been readable lies below the

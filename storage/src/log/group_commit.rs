@@ -124,6 +124,7 @@ impl Log {
             let _call = self.begin_call();
             self.sync_dir()?;
         }
+        self.confirm_epoch_before(end_offset);
         self.on_durable(synced.resets, end_offset, end);
         // The next sweep tells the journal.
         self.note_use();

@@ -1,9 +1,10 @@
 //! Putting the tails that the [journal](crate::journal) has back into the segments, before log recovery.
 //!
 //! A replay only fills in what a crash has taken. It writes a batch if the segment has the batch before it, sound or
-//! damaged, and no other batch in its place or at its offsets. So it can be interrupted and repeated, and leaves alone what an operator, or a
-//! broker that knows no journal, has put there since. It runs on the same boot too: after a failed writeback, XFS even
-//! shortens the file.
+//! damaged, and no other batch in its place or at its offsets. So it can be interrupted and repeated, and leaves alone
+//! what an operator, or a broker that knows no journal, has put there since. A [stale](is_stale) batch counts as damage.
+//!
+//! It runs on the same boot too: after a failed writeback, XFS even shortens the file.
 
 use std::fs::File;
 use std::io::{self, IoSlice};
@@ -16,6 +17,7 @@ use super::open::OpenLog;
 use crate::checkpoint::read_partition_metadata;
 use crate::errors::{StorageError, if_found};
 use crate::journal::{Place, Tail};
+use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::mapped_file::MappedFile;
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, BatchId, Batches, verify_crc};
 use crate::segment::{LOG_SUFFIX, Segment, file_name};
@@ -47,6 +49,7 @@ pub(super) fn replay(
     dir: &Arc<Path>,
     segments: &[Segment],
     tails: &[Tail],
+    epochs: &LeaderEpochCache,
     whole_below: i64,
 ) -> Result<bool, StorageError> {
     let is_due = |tail: &&Tail| tail.end().previous.next_offset > whole_below;
@@ -59,7 +62,7 @@ pub(super) fn replay(
         let mut later = segments.iter().filter(|it| it.base_offset() > base_offset);
         let limit = (later.find(|it| it.size() > 0)).map_or(i64::MAX, Segment::base_offset);
         // Retention may have deleted the segment.
-        let bytes = if_found(replay_into(&segment, tails, limit))
+        let bytes = if_found(replay_into(&segment, tails, epochs, limit))
             .map_err(|error| StorageError::io("replay the journal into", segment.path(), error))?;
         if let Some(bytes @ 1..) = bytes {
             tracing::info!(segment = %segment.path().display(), bytes, "restored records from the journal");
@@ -70,7 +73,12 @@ pub(super) fn replay(
 }
 
 /// Leaves out the batches that reach `limit`, where the next segment begins. Returns how many bytes it has written.
-fn replay_into(segment: &MappedFile, tails: &[&Tail], limit: i64) -> io::Result<usize> {
+fn replay_into(
+    segment: &MappedFile,
+    tails: &[&Tail],
+    epochs: &LeaderEpochCache,
+    limit: i64,
+) -> io::Result<usize> {
     // The page cache may show bytes whose writeback has failed.
     segment.read_from_disk_again(tails[0].place.position.into())?;
     let (file, mut written) = (segment.file()?, 0);
@@ -80,7 +88,7 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail], limit: i64) -> io::Result<
         let previous = header_at(&file, before)?.map(|it| BatchId::of(&it));
         if tail.place != Place::FIRST
             && previous != Some(tail.place.previous)
-            && !follows_damage(&file, tail)?
+            && !follows_damage(&file, tail, epochs)?
         {
             continue;
         }
@@ -88,7 +96,8 @@ fn replay_into(segment: &MappedFile, tails: &[&Tail], limit: i64) -> io::Result<
         for batch in Batches::new(&tail.batches) {
             let (header, batch) = batch.map_err(io::Error::other)?;
             if read_at(&file, position, batch.len())?.as_deref() != Some(batch) {
-                let found = intact_at(&file, position)?;
+                let found = intact_at(&file, position)?
+                    .filter(|it| !is_stale(it, BatchId::of(&header), epochs));
                 if header.last_offset() >= limit || found.is_some_and(|it| it.crc != header.crc) {
                     break;
                 }
@@ -135,13 +144,24 @@ fn intact_at(file: &File, position: u64) -> io::Result<Option<BatchHeader>> {
     Ok(batch.and_then(|batch| verify_crc(&batch).ok().map(|()| header)))
 }
 
-/// Whether the batch before `tail` is damaged rather than another one, and nothing else is in the place of the tail.
-fn follows_damage(file: &File, tail: &Tail) -> io::Result<bool> {
+/// Whether a lost write has left `found` in the place of the journal's `own` batch: it is of an earlier leader epoch,
+/// and the checkpoint sides with the journal.
+fn is_stale(found: &BatchHeader, own: BatchId, epochs: &LeaderEpochCache) -> bool {
+    found.partition_leader_epoch < own.epoch
+        && epochs.epoch_to_check(own.next_offset - 1) == Some(own.epoch)
+}
+
+/// Whether the batch before `tail` is stale, or is damaged rather than another one while nothing else is in the place of
+/// the tail.
+fn follows_damage(file: &File, tail: &Tail, epochs: &LeaderEpochCache) -> io::Result<bool> {
     let (start, place) = (u64::from(tail.place.position), &tail.place);
     let Some(behind) = file.metadata()?.len().checked_sub(start) else {
         return Ok(false);
     };
     let previous = intact_at(file, start.saturating_sub(place.previous_size.into()))?;
+    if previous.is_some_and(|it| is_stale(&it, place.previous, epochs)) {
+        return Ok(true);
+    }
     let len = behind.min(tail.batches.len() as u64) as usize;
     let found = read_at(file, start, len)?.unwrap_or_default();
     let is_free = |(found, own): (&u8, &u8)| *found == 0 || found == own;

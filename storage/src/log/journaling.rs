@@ -195,6 +195,7 @@ impl Journaled for Log {
         if self.recovery_point() >= offset.min(self.log_end_offset()) {
             return Ok(());
         }
+        self.confirm_epoch_before(self.log_end_offset());
         let location = self.location();
         for segment in self.unsynced_segments() {
             let sync = || unless_absent(location.log_dir.disk().sync_batches(&segment));

@@ -42,6 +42,7 @@ mod compaction_check;
 mod compaction_types;
 mod copied;
 mod damage;
+mod doubted_end;
 mod ended_transactions;
 mod epoch_check;
 mod evicted_producers;

@@ -88,6 +88,7 @@ impl OpenLog {
             &dir,
             &segments,
             &tails,
+            &epochs,
             self.recovery_point.max(marked_below),
         )? {
             segments = self.open_segments(&dir, &listing)?;
@@ -206,12 +207,18 @@ impl OpenLog {
         let txn_checksums = find_damaged_txn_indexes(&dir, &mut listing, &segments)?;
         let (now_ms, expiration_ms) = (self.now_ms, self.producer_id_expiration_ms);
         // The journal has the true epoch of its last batch. If the checkpoint agrees, a power cut has not taken that.
-        let journaled = (tails.last().map(|tail| tail.end().previous)).filter(|last| {
+        let last_journaled = tails.last().map(|tail| tail.end().previous);
+        let journaled = last_journaled.filter(|last| {
             epochs.epoch_for_offset(last.next_offset - 1) == Some(LeaderEpoch(last.epoch))
         });
         let written_below = journaled.map_or(0, |last| last.next_offset);
         let epochs = (epochs, written_below.max(self.recovery_point));
         let mut log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
+        (log.epochs.get_mut().unconfirmed).take_if(|entry| {
+            last_journaled.is_some_and(|last| {
+                last.epoch == entry.epoch && last.next_offset > entry.start_offset
+            })
+        });
         log.expire_recovered_producers(now_ms, expiration_ms);
         *log.start_file.lock() = start_file;
         log.rewriting.lock().txn_checksums = txn_checksums;
@@ -492,6 +499,9 @@ impl OpenLog {
             end_offset: log_end_offset,
             written_below,
         };
+        if !self.was_clean {
+            epochs.on_crashed_at(self.recovery_point);
+        }
         check.run(&mut epochs)?;
         let mut producers = ProducerStateManager::within(
             self.topic_partition.clone(),

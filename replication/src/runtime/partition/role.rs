@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
 use highwater_host::aside;
+use highwater_host::clock::now_ms;
 use highwater_storage::{BrokerId, LeaderEpoch, Log, LogConfig, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
@@ -270,6 +271,8 @@ impl Partition {
         let own = self.context.local_broker();
         if next.leader == Some(own) {
             self.end_unfinished_copy()?;
+        } else if next.leader.is_some() {
+            self.log.set_aside_unconfirmed(now_ms())?;
         }
         // What the log has not synced can be committed from now on. Without a leader, the evidence is still needed.
         if next.leader.is_some() && !self.log.config().highwater_flush_acks_all {

@@ -16,6 +16,7 @@ use crate::producer_state::TxnCheck;
 use crate::record_batch::Effort;
 use crate::types::TopicId;
 
+mod epochs;
 mod erasure;
 mod synced;
 
@@ -35,9 +36,13 @@ fn start(root: &Path) -> (LogManager, Arc<Log>) {
 
 /// Appends the record `value` as with `acks=all`.
 fn append_all(log: &Log, value: i64) {
+    append_in_epoch(log, value, 0);
+}
+
+fn append_in_epoch(log: &Log, value: i64, epoch: i32) {
     let origin = AppendOrigin::Client;
     let batch = log.validate(&batch(value, 1), origin, NOW_MS, Effort::Unlimited);
-    let (batch, epoch) = (batch.unwrap(), LeaderEpoch(0));
+    let (batch, epoch) = (batch.unwrap(), LeaderEpoch(epoch));
     (log.append_validated(
         batch.as_slice(),
         epoch,

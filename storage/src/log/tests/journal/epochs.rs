@@ -1,0 +1,103 @@
+//! What the journal and the checkpoint tell of the leader epochs of the last batches.
+
+use highwater_host::testing::Syncs;
+
+use super::*;
+use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
+
+/// The byte of a batch's header that has the lowest bits of its leader epoch.
+const EPOCH_BYTE: usize = 15;
+
+fn write_in_epoch(log: &Arc<Log>, value: i64, epoch: i32) {
+    append_in_epoch(log, value, epoch);
+    flush_owed_together(std::slice::from_ref(log));
+    log.flush_owed().unwrap();
+}
+
+fn checkpoint(root: &Path) -> PathBuf {
+    root.join("t-0").join(LEADER_EPOCH_CHECKPOINT)
+}
+
+#[test]
+fn a_replay_goes_on_behind_a_stale_batch_and_replaces_one() {
+    let size = batch(0, 1).len();
+    for (kept, readable_from) in [(1, 1), (2, 0)] {
+        let root = tempfile::tempdir().unwrap();
+        crash_after(root.path(), |_, log| {
+            (0..4).for_each(|value| write_in_epoch(log, value, 2));
+        });
+        keep_batches(root.path(), kept);
+        let stale = placed(&batch(7, 1), kept as i64 - 1, 1);
+        change_segment(root.path(), |bytes| {
+            bytes[(kept - 1) * size..].copy_from_slice(&stale);
+        });
+        let (_logs, log) = start(root.path());
+        let read = log.read(readable_from, usize::MAX, 4, true).unwrap();
+        let right = (readable_from..4).map(|it| (it, it.to_string()));
+        assert_eq!(records(&read.records), Vec::from_iter(right));
+    }
+}
+
+#[test]
+fn an_epoch_that_only_the_last_batch_has_is_doubted_until_there_is_a_leader() {
+    for is_follower in [false, true] {
+        let root = tempfile::tempdir().unwrap();
+        crash_after(root.path(), |_, log| {
+            (0..3).for_each(|value| append_in_epoch(log, value, 2));
+            log.flush_owed().unwrap();
+        });
+        let last = 2 * batch(0, 1).len();
+        change_segment(root.path(), |bytes| bytes[last + EPOCH_BYTE] ^= 1);
+        let (_logs, log) = start(root.path());
+        log.doubt_epochs_above(LeaderEpoch(3)).unwrap();
+        assert_eq!((log.doubted_end(), log.is_whole()), (Some(2), false));
+        if is_follower {
+            log.set_aside_unconfirmed(NOW_MS).unwrap();
+        }
+        log.on_leader_elected();
+        assert_eq!((log.doubted_end(), log.is_whole()), (None, true));
+        assert_eq!(log.log_end_offset(), 3 - i64::from(is_follower));
+    }
+}
+
+#[test]
+fn an_epoch_that_the_journal_has_is_not_doubted() {
+    let (root, mut earlier) = (tempfile::tempdir().unwrap(), Vec::new());
+    crash_after(root.path(), |_, log| {
+        write_in_epoch(log, 0, 2);
+        earlier = std::fs::read(checkpoint(root.path())).unwrap();
+        write_in_epoch(log, 1, 3);
+    });
+    std::fs::write(checkpoint(root.path()), earlier).unwrap();
+    let (_logs, log) = start(root.path());
+    assert_eq!(log.latest_epoch(), Some(LeaderEpoch(3)));
+    assert_eq!(log.doubted_end(), None);
+}
+
+#[test]
+fn the_checkpoint_is_synced_with_a_segment_whose_last_batch_begins_an_epoch() {
+    for (epochs, is_synced) in [([2, 2, 2], false), ([2, 2, 3], true), ([2, 3, 3], false)] {
+        let root = tempfile::tempdir().unwrap();
+        let (_logs, log) = start(root.path());
+        (epochs.into_iter()).for_each(|epoch| append_in_epoch(&log, 0, epoch));
+        let synced = Syncs::during(|| log.flush_owed().unwrap());
+        assert_eq!(synced.contains(&checkpoint(root.path())), is_synced);
+    }
+}
+
+#[test]
+fn the_checkpoint_is_synced_before_the_journal_lets_go_of_an_epoch_s_only_batch() {
+    for is_restarted in [false, true] {
+        let root = tempfile::tempdir().unwrap();
+        let mut running = start(root.path());
+        write_in_epoch(&running.1, 0, 2);
+        write_in_epoch(&running.1, 1, 3);
+        if is_restarted {
+            drop(running);
+            running = start(root.path());
+        }
+        let log_dir = &running.1.location().log_dir;
+        let synced = Syncs::during(|| log_dir.journal.remove(log_dir).unwrap());
+        assert!(synced.contains(&checkpoint(root.path())));
+    }
+}

@@ -95,7 +95,7 @@ fn a_verification_names_what_it_has_repaired_and_no_earlier_repair() {
     for_highwater_cluster(&ClusterOptions::new(), |cluster| {
         fill(cluster, "prices", &[1, 2, 3]);
         flip(&segment(cluster, 3, "prices"), "1007 cents");
-        let repaired = "prices-0: broker 3 has repaired damaged batches at the offsets 7 to 7.";
+        let repaired = "prices-0: broker 3 has repaired damaged data at the offsets 7 to 7.";
         for is_first in [true, false] {
             let (status, text) = run(cluster, "replicas", &["--verify"]);
             assert_eq!((status, text.contains(repaired)), (0, is_first), "{text}");

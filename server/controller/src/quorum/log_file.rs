@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::{Buf, BufMut};
 use highwater_host::fs::{self, PRIVATE_MODE};
+use highwater_host::salvage::is_bad_block;
 use highwater_storage::StorageError;
 
 use crate::metadata::MetadataError;
@@ -225,7 +226,7 @@ impl LogFile {
     /// Fails as corrupt unless the file begins with the header of a quorum log in this format.
     fn check_header(&self) -> Result<(), MetadataError> {
         let mut header = [0; HEADER_BYTES as usize];
-        fs::read_exact_at(&self.file, &mut header, 0).map_err(self.failed("read"))?;
+        self.read_at(&mut header, 0)?;
         if &header == HEADER {
             Ok(())
         } else {
@@ -236,21 +237,32 @@ impl LogFile {
         }
     }
 
+    /// Fails as corrupt at a block that the disk does not return.
+    fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<(), MetadataError> {
+        fs::read_exact_at(&self.file, buffer, position).map_err(|error| {
+            if is_bad_block(&error) {
+                self.corrupt(format!(
+                    "the disk cannot read it from byte {position} on: {error}. Check the disk. {DAMAGED_VOTER_HINT}"
+                ))
+            } else {
+                self.failed("read")(error)
+            }
+        })
+    }
+
     /// The content of the record at `position`; `None` if it extends past `limit` or fails its checksum.
     fn read_frame(&self, position: u64, limit: u64) -> Result<Option<Vec<u8>>, MetadataError> {
-        let failed = self.failed("read");
         let Some(rest) = limit.checked_sub(position + FRAME_BYTES as u64) else {
             return Ok(None);
         };
         let mut bytes = [0; FRAME_BYTES];
-        fs::read_exact_at(&self.file, &mut bytes, position).map_err(failed)?;
+        self.read_at(&mut bytes, position)?;
         let Frame { size, crc, durable } = parse_frame(&bytes);
         if size > MAX_RECORD_BYTES || size as u64 > rest {
             return Ok(None);
         }
         let mut content = vec![0; size];
-        let start = position + FRAME_BYTES as u64;
-        fs::read_exact_at(&self.file, &mut content, start).map_err(failed)?;
+        self.read_at(&mut content, position + FRAME_BYTES as u64)?;
         Ok((crc == checksum(durable, &content)).then_some(content))
     }
 
@@ -258,7 +270,7 @@ impl LogFile {
     /// that the invalid one had been synced: that is damage, not a torn write.
     fn truncate_torn_tail(&mut self, len: u64) -> Result<(), MetadataError> {
         let mut rest = vec![0; usize::try_from(len - self.end).unwrap_or(usize::MAX)];
-        fs::read_exact_at(&self.file, &mut rest, self.end).map_err(self.failed("read"))?;
+        self.read_at(&mut rest, self.end)?;
         for (position, bytes) in rest.windows(FRAME_BYTES).enumerate().skip(1) {
             let Frame { size, crc, durable } = parse_frame(bytes);
             if (self.end + 1..=len).contains(&durable)
@@ -434,6 +446,18 @@ mod tests {
         // Another kind of file.
         std::fs::write(&path, b"something else altogether").expect("written");
         assert!(open(&path).is_err());
+    }
+
+    #[test]
+    fn a_block_that_cannot_be_read_is_refused_with_the_remedy() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join(LOG_FILE);
+        written(&path, &[1, 2]);
+        let disk = std::sync::Arc::<highwater_host::testing::BadBlocks>::default();
+        disk.add(&path, 0).unwrap();
+        let _entered = highwater_host::enter(disk);
+        let error = open(&path).unwrap_err().to_string();
+        assert!(error.contains(DAMAGED_VOTER_HINT), "{error}");
     }
 
     #[test]

@@ -53,7 +53,7 @@ pub(super) fn verdicts(verdicts: &[Verdict], view: &View) -> String {
     for verdict in verdicts {
         let (topic, partition) = (printable(&verdict.topic), verdict.partition);
         lines.extend(verdict.repairs.iter().map(|Repair { broker, first_offset, last_offset }| {
-            format!("{topic}-{partition}: broker {broker} has repaired damaged batches at the offsets {first_offset} to {last_offset}. Check its disk.\n")
+            format!("{topic}-{partition}: broker {broker} has repaired damaged data at the offsets {first_offset} to {last_offset}. Check its disk.\n")
         }));
         let problems = verdict.problems.iter();
         lines.extend(problems.map(|it| {

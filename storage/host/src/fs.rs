@@ -192,6 +192,11 @@ pub fn occupy(file: &File, len: usize) -> io::Result<()> {
     sync_data(file)
 }
 
+/// When the file was last written, or came here. Unlike the time of [`modified`], no copy can keep it.
+pub fn changed(path: impl AsRef<Path>) -> io::Result<SystemTime> {
+    host::with(|host| host.changed(path.as_ref()))
+}
+
 pub fn modified(path: impl AsRef<Path>) -> io::Result<SystemTime> {
     host::with(|host| host.modified(path.as_ref()))
 }

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use uuid::Uuid;
 
@@ -227,6 +227,12 @@ pub trait Host: Send + Sync + 'static {
     /// See [`crate::fs::writable_space`].
     fn writable_space(&self, path: &Path) -> io::Result<Space> {
         self.space(path)
+    }
+
+    fn changed(&self, path: &Path) -> io::Result<SystemTime> {
+        let file = std::fs::metadata(path)?;
+        let since_1970 = Duration::new(file.ctime().max(0) as u64, file.ctime_nsec() as u32);
+        Ok(SystemTime::UNIX_EPOCH + since_1970)
     }
 
     fn modified(&self, path: &Path) -> io::Result<SystemTime> {

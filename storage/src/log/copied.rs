@@ -10,6 +10,7 @@
 //! | with its whole log directory | [`SyncedSegments`] has neither that directory nor the log's active segment |
 //! | after a clean shutdown | it does not have the log's folder with the files that are in it now |
 //! | after a crash | it does not have the log's folder with its `partition.metadata`, or the log has no recovery point |
+//! | likewise | a segment below the recovery point has changed since that was checkpointed |
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -17,6 +18,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Weak};
+use std::time::SystemTime;
 
 use highwater_host::fs;
 use parking_lot::Mutex;
@@ -24,7 +26,7 @@ use rustix::io::Errno;
 
 use super::Log;
 use super::flushing_threads::on_flushing_threads;
-use crate::checkpoint::{SyncedPath, SyncedSegments};
+use crate::checkpoint::{RECOVERY_POINT_CHECKPOINT, SyncedPath, SyncedSegments};
 use crate::errors::StorageError;
 use crate::log_dir::LogDir;
 use crate::mapped_file::{SyncError, unless_absent};
@@ -41,6 +43,8 @@ pub(crate) struct CopiedFiles {
     logs: Mutex<Vec<Weak<Log>>>,
     /// Whether the directory and each of its logs has an entry in [`SyncedSegments`].
     is_listed: AtomicBool,
+    /// When the run before has last checkpointed the recovery points.
+    checkpointed: Option<SystemTime>,
 }
 
 impl CopiedFiles {
@@ -58,6 +62,7 @@ impl CopiedFiles {
             has_own_files: is_whole_dir.into(),
             logs: Mutex::default(),
             is_listed: is_listed.into(),
+            checkpointed: fs::modified(log_dir.join(RECOVERY_POINT_CHECKPOINT)).ok(),
         }
     }
 }
@@ -73,6 +78,14 @@ impl LogDir {
             self.recovery_points.get(name).is_none()
                 || !(self.synced_segments).contains(&SyncedPath::Partition(dir.to_owned()))
         }
+    }
+
+    /// Whether `log`, which was just opened after a crash, has a flushed segment that may have been put back since.
+    pub(crate) fn has_restored_segment(&self, log: &Log) -> bool {
+        let segments = log.segments.load();
+        let flushed = &segments.as_slice()[..segments.index_for(log.recovery_point())];
+        let is_newer = |path| fs::changed(path).ok() > self.copied.checkpointed;
+        self.clean_mark().is_none() && flushed.iter().any(|it| is_newer(it.path()))
     }
 
     /// Leaves `log`, which [may be copied](Self::may_be_copied) and was just opened, to [`Self::sync_copied_logs`]. The

@@ -313,7 +313,7 @@ impl LogManager {
         .or_else(|error| check_link(dir).and(Err(error)))?;
         let log = Arc::new(log);
         (log_dir.journal).on_opened(topic_partition, Arc::<Log>::downgrade(&log));
-        if may_be_copied {
+        if may_be_copied || log_dir.has_restored_segment(&log) {
             log_dir.add_copied(&log)?;
         }
         Ok(log)

@@ -160,6 +160,10 @@ impl Host for Machine {
         self.disk.space(path)
     }
 
+    fn changed(&self, path: &Path) -> io::Result<SystemTime> {
+        self.disk.modified(path)
+    }
+
     fn modified(&self, path: &Path) -> io::Result<SystemTime> {
         self.disk.modified(path)
     }

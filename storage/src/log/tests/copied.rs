@@ -3,6 +3,7 @@
 use highwater_host::testing::{Syncs, copy_as_backup};
 
 use super::*;
+use crate::checkpoint::RECOVERY_POINT_CHECKPOINT;
 use crate::types::{CLUSTER_METADATA_TOPIC, TopicId};
 
 fn get(logs: &LogManager, topic: &str) -> Arc<Log> {
@@ -105,6 +106,24 @@ fn a_single_log_that_was_put_here_is_synced_and_no_other() {
         assert!(for_record.contains(&first_segment(root, "b")));
         assert!(!for_record.contains(&first_segment(root, "a")));
     }
+}
+
+#[test]
+fn a_single_segment_that_was_put_back_after_a_crash_is_synced() {
+    let root = stored(false);
+    let (root, changed) = (root.path(), |path| {
+        highwater_host::fs::changed(path).unwrap()
+    });
+    let (segment, checkpoint) = (
+        first_segment(root, "b"),
+        root.join(RECOVERY_POINT_CHECKPOINT),
+    );
+    // The times of files advance in ticks.
+    while changed(&segment) <= changed(&checkpoint) {
+        copy_in_place(&segment);
+    }
+    let (_, for_record) = start_and_acknowledge(root);
+    assert!(for_record.contains(&segment) && !for_record.contains(&first_segment(root, "a")));
 }
 
 #[test]

@@ -57,7 +57,7 @@ pub(crate) struct LeaderEpochCache {
     pub(crate) has_starts_in_gaps: bool,
     /// Whether the file that was read had a checksum.
     pub(crate) was_sealed: bool,
-    /// The latest epoch, if the start has learnt it from the last batch alone, until the partition has a leader.
+    /// The latest epoch, if the start has learnt it from the last batch alone. The file does not get it.
     pub(crate) unconfirmed: Option<EpochEntry>,
     /// The entries ascend, so they cannot have the epochs of the batches before one whose epoch is lower, as in a log
     /// that has come from another cluster. This is the last such offset that is known.
@@ -113,7 +113,8 @@ impl LeaderEpochCache {
     /// Writes the epochs as the `leader-epoch-checkpoint` of `dir`. The epoch of the last deleted record, if known,
     /// comes first, so that a restart still knows the epoch just before the log start.
     fn write_in(&self, dir: &Path, durability: Durability) -> Result<(), StorageError> {
-        let entries = self.last_deleted.iter().chain(&self.entries);
+        let confirmed = (self.entries.iter()).filter(|it| Some(**it) != self.unconfirmed);
+        let entries = self.last_deleted.iter().chain(confirmed);
         let mut entries = Vec::from_iter(entries.map(|entry| (entry.epoch, entry.start_offset)));
         entries.dedup_by_key(|(epoch, _)| *epoch);
         write_leader_epochs(dir, &entries, durability)
@@ -140,7 +141,7 @@ impl LeaderEpochCache {
 
     /// Whether [`Self::before_append`] must run before a record of `epoch` is appended at `start_offset`.
     pub(crate) fn is_write_due(&self, epoch: LeaderEpoch, start_offset: i64) -> bool {
-        self.file_is_stale || self.would_change(epoch, start_offset)
+        self.file_is_stale || self.unconfirmed.is_some() || self.would_change(epoch, start_offset)
     }
 
     /// Records that `epoch` begins at `start_offset`, and writes the file if it is out of date. The file is not synced:
@@ -160,6 +161,7 @@ impl LeaderEpochCache {
 
     /// Notes that the log continues in `epoch` at `start_offset`. An epoch that began earlier keeps its start.
     pub(crate) fn assign(&mut self, epoch: LeaderEpoch, start_offset: i64) {
+        self.confirm();
         if epoch.0 >= 0 && self.would_change(epoch, start_offset) {
             let mut earlier = self.entries.iter().rev();
             let last_with_records = earlier.find(|it| it.start_offset < start_offset);
@@ -176,6 +178,11 @@ impl LeaderEpochCache {
             });
             self.file_is_stale = true;
         }
+    }
+
+    /// Lets the file have an unconfirmed epoch too.
+    pub(crate) fn confirm(&mut self) {
+        self.file_is_stale |= self.unconfirmed.take().is_some();
     }
 
     /// Drops the epochs that begin at `end_offset` or later.

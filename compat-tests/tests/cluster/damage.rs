@@ -1,12 +1,14 @@
 //! A bit of a segment flips on some replicas, or on all.
 
+use std::time::Duration;
+
 use compat_tests::cluster::{Cluster, ClusterOptions, for_highwater_cluster};
 use compat_tests::own_tools;
-use compat_tests::process::eventually;
+use compat_tests::process::{eventually, until};
 use compat_tests::raw::{Batch, Record, code};
 
 use crate::librdkafka::read_later;
-use crate::support::{LONG, elect_preferred, fetch, produce, produce_all};
+use crate::support::{LONG, elect_preferred, fetch, one, produce, produce_all};
 
 const ALL: [i32; 3] = [1, 2, 3];
 
@@ -117,6 +119,50 @@ fn a_batch_without_a_sound_copy_stops_readers_until_it_is_given_up() {
             let (status, text) = run(cluster, "replicas", &[topic, "--verify"]);
             assert_eq!(status, 0, "{text}");
         }
+    });
+}
+
+#[test]
+fn a_crashed_leader_s_damaged_batch_that_was_never_committed_stops_no_write() {
+    let options = ClusterOptions::new().with_controller_apart();
+    for_highwater_cluster(&options, |cluster| {
+        fill(cluster, "prices", &ALL);
+        for id in [2, 3] {
+            cluster.pause(id).unwrap();
+        }
+        // Too large for the journal, which would restore it.
+        let large = one(&"x".repeat(100_000));
+        let mut leader = cluster.connect(1).unwrap();
+        let reply = produce(&mut leader, "prices", -1, Duration::from_millis(1), large);
+        assert_eq!(reply.error_code, code::REQUEST_TIMED_OUT);
+        let entry = [&11_i64.to_be_bytes()[..], &[0xff; 4]].concat();
+        until("the journal has the batch as synced", || {
+            let files = std::fs::read_dir(cluster.data(1).unwrap()).unwrap();
+            let files = files.map(|it| it.unwrap().path());
+            files
+                .filter(|it| it.to_string_lossy().contains("/journal-"))
+                .any(|it| std::fs::read(it).is_ok_and(|it| it.windows(12).any(|it| it == entry)))
+        });
+        for id in [3, 2] {
+            cluster.kill(id).unwrap();
+        }
+        cluster.wait_for_leader_and_isr("prices", 0, 1, &[1]);
+        cluster.kill(1).unwrap();
+        let path = segment(cluster, 1, "prices");
+        let mut bytes = std::fs::read(&path).unwrap();
+        *bytes.iter_mut().rfind(|it| **it == b'x').unwrap() ^= 1;
+        std::fs::write(&path, bytes).unwrap();
+        // As after a reboot.
+        _ = std::fs::remove_file(path.with_file_name("recovery-mark"));
+        for id in ALL {
+            cluster.start_again(id).unwrap();
+        }
+        let view = cluster.wait_for_partition("prices", 0, "all are in sync", |it| {
+            it.leader > 0 && it.isr.len() == ALL.len()
+        });
+        let mut leader = cluster.connect(view.leader).unwrap();
+        assert_eq!(produce_all(&mut leader, "prices", "next"), 10);
+        assert_eq!(read_later(cluster, "prices", 10).join().unwrap(), prices());
     });
 }
 

@@ -51,6 +51,7 @@ pub mod configs;
 pub mod cordon;
 pub mod create_partitions;
 pub mod create_topics;
+mod damaged_winner;
 pub mod delegation_tokens;
 pub mod delete_topics;
 pub mod deletions;

@@ -2,6 +2,8 @@
 //! [unclean recovery](crate::unclean_recovery) can compare the logs. The reports are Highwater's
 //! own extension of the protocol.
 
+use std::ops::Range;
+
 use highwater_types::{LeaderEpoch, PartitionEpoch, TopicId};
 use uuid::Uuid;
 
@@ -65,6 +67,13 @@ impl LogEnd {
         self.epochs.first().map(|(epoch, _)| *epoch)
     }
 
+    /// The part of this log below `offset`.
+    pub(super) fn cut_at(&self, offset: i64) -> Self {
+        let epochs = self.epochs.iter().filter(|(_, start)| *start < offset);
+        let epochs = epochs.copied().collect();
+        Self { offset, epochs }
+    }
+
     /// Whether this log has records of a later epoch than `other`'s last, at offsets where `other`
     /// has records too. The two logs have then diverged.
     pub(super) fn overwrites(&self, other: &Self) -> bool {
@@ -110,6 +119,8 @@ pub struct LogEndReport {
     pub intact: Intact,
     /// The log has stored evidence that it has synced every record that it has acknowledged for `acks=all`.
     pub is_synced: bool,
+    /// The last offsets that the log cannot read, unless they are known to be committed.
+    pub damage: Option<Range<i64>>,
 }
 
 impl LogEndReport {
@@ -121,7 +132,8 @@ impl LogEndReport {
 }
 
 /// Encodes `reports` as the values of two tagged fields of a heartbeat: the log ends, and the intact parts in the same
-/// order. A byte for each `is_synced` follows those, where a controller that does not know it stops reading.
+/// order. A byte for each `is_synced` follows those, and then each `damage` with the index of its report. A controller
+/// stops reading where it knows no more.
 pub fn encode_reports(reports: &[LogEndReport]) -> (Vec<u8>, Vec<u8>) {
     let (mut ends, mut intact) = (Vec::new(), Vec::new());
     for report in reports {
@@ -132,6 +144,12 @@ pub fn encode_reports(reports: &[LogEndReport]) -> (Vec<u8>, Vec<u8>) {
         report.intact.encode(&mut intact);
     }
     intact.extend(reports.iter().map(|report| u8::from(report.is_synced)));
+    for (index, report) in (0_i32..).zip(reports) {
+        if let Some(damage) = &report.damage {
+            intact.extend(index.to_be_bytes());
+            intact.extend([damage.start, damage.end].map(i64::to_be_bytes).concat());
+        }
+    }
     (ends, intact)
 }
 
@@ -162,11 +180,18 @@ pub fn decode_reports(ends: &[u8], intact: &[u8]) -> Result<Vec<LogEndReport>, R
             end: decode_end(&mut reader)?,
             intact: Intact::decode(&mut intact)?,
             is_synced: false,
+            damage: None,
         });
     }
     if reader.remaining().is_empty() && !intact.remaining().is_empty() {
         for report in &mut reports {
             report.is_synced = intact.array()? == [1];
+        }
+        while !intact.remaining().is_empty() {
+            let (index, damage) = (intact.int32()?, intact.int64()?..intact.int64()?);
+            if let Some(report) = reports.get_mut(index as usize) {
+                report.damage = Some(damage);
+            }
         }
     }
     Ok(reports)

@@ -29,6 +29,7 @@ use std::collections::BTreeMap;
 use highwater_types::{BrokerEpoch, BrokerId, TopicId, TopicPartition};
 
 use super::brokers::check_broker_epoch;
+use super::damaged_winner::successors;
 use super::deletions::{Deletion, deletion_record};
 use super::election_context::ElectionContext;
 use super::image::{ClusterImage, PartitionImage};
@@ -94,6 +95,20 @@ impl Choice {
             awaited,
             deletion: None,
             is_clean: false,
+        }
+    }
+
+    /// Takes the most complete of the `logs` that may lead instead, if there is one.
+    fn prefer(
+        &mut self,
+        rules: &TopicRules,
+        partition: &PartitionImage,
+        change: &PartitionChangeBuilder<'_>,
+        mut logs: Vec<(BrokerId, &LogEnd)>,
+    ) {
+        logs.retain(|(id, _)| change.is_acceptable(*id));
+        if let Some(&leader) = most_complete(rules, partition, logs).first() {
+            self.leader = leader;
         }
     }
 
@@ -396,7 +411,13 @@ impl Recovery {
         let mut awaited = contenders.to_vec();
         awaited.retain(|id| report(id).is_none());
         let logs = vouched_logs(rules, partition, &reports);
-        let mut choice = choose_among(rules, partition, change, logs, awaited)?;
+        let mut choice = choose_among(rules, partition, change, logs.clone(), awaited)?;
+        choice.prefer(
+            rules,
+            partition,
+            change,
+            successors(choice.leader, &reports, &logs),
+        );
         let lacks_nobody = choice.awaited.is_empty() && reports.len() == change.contenders().len();
         choice.is_clean = lacks_nobody || has_enough_logs(rules, partition, &reports);
         Some(choice)
@@ -417,8 +438,11 @@ impl Recovery {
         let logs: Vec<_> = contenders.iter().filter_map(log).collect();
         let mut awaited = contenders.to_vec();
         awaited.retain(|id| report(id).is_none());
-        let choice = choose_among(rules, partition, change, logs.clone(), awaited)?;
+        let mut choice = choose_among(rules, partition, change, logs.clone(), awaited)?;
+        let reports = Vec::from_iter(contenders.iter().filter_map(|id| Some((*id, report(id)?))));
+        let instead_of = |winner| successors(winner, &reports, &[]);
         let Intact::Whole { log_start_offset } = report(&choice.leader)?.intact else {
+            choice.prefer(rules, partition, change, instead_of(choice.leader));
             return Some(choice);
         };
         // Under that leader nothing below its log start would be served, so holes there cost nothing.
@@ -428,6 +452,7 @@ impl Recovery {
             .into_iter()
             .map(|(id, end)| (id, real_end(id).unwrap_or(end)));
         let mut choice = choose_among(rules, partition, change, logs.collect(), choice.awaited)?;
+        choice.prefer(rules, partition, change, instead_of(choice.leader));
         let intact = &report(&choice.leader)?.intact;
         choice.deletion = real_end(choice.leader).map(|_| Deletion {
             leader_epoch: partition.leader_epoch,

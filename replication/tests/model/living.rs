@@ -118,6 +118,7 @@ impl Broker {
                 log_start_offset: self.log.start_offset(),
             },
             is_synced: self.syncing.has_evidence(),
+            damage: None,
         })
     }
 

@@ -79,10 +79,10 @@ impl OpenLog {
 }
 
 impl Log {
-    /// Removes the file of a log that has just been opened, if records are missing. What shows that may go away before
-    /// they are back.
+    /// Removes the file of a log that has just been opened, if records are missing or about to be fetched again. What
+    /// shows that may go away before they are back.
     pub(super) fn check_evidence(&mut self) -> Result<(), StorageError> {
-        if !self.is_whole() {
+        if !self.is_whole() || self.unconfirmed_offset().is_some() {
             let _writer = self.writer.lock();
             self.void_evidence_for_loss()?;
         }
@@ -101,13 +101,9 @@ impl Log {
         self.was_opened_with_evidence
     }
 
-    /// Whether the log has no hole, is no unfinished copy, is not known to have lost synced records at its end, and does
-    /// not end in an [unconfirmed epoch](super::doubted_end).
+    /// Whether the log has no hole, is no unfinished copy, and is not known to have lost synced records at its end.
     pub fn is_whole(&self) -> bool {
-        self.outdated_log().is_none()
-            && !self.is_incomplete()
-            && self.first_hole().is_none()
-            && self.unconfirmed_offset().is_none()
+        self.outdated_log().is_none() && !self.is_incomplete() && self.first_hole().is_none()
     }
 
     /// Whether each `acks=all` batch that has been readable lies below the

@@ -31,9 +31,7 @@ impl Log {
 
     /// Notes that the partition has a leader, whose log counts from now on. An error is only logged.
     pub fn on_leader_elected(&self) {
-        if self.epochs.read().unconfirmed.is_some() {
-            self.epochs.write().unconfirmed = None;
-        }
+        self.believe_last_epoch();
         if self.is_incomplete.swap(false, Ordering::AcqRel)
             && let Err(error) = aside::run(|| remove(&self.location().dir.join(INCOMPLETE)))
         {

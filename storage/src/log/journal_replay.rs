@@ -149,6 +149,7 @@ fn intact_at(file: &File, position: u64) -> io::Result<Option<BatchHeader>> {
 fn is_stale(found: &BatchHeader, own: BatchId, epochs: &LeaderEpochCache) -> bool {
     found.partition_leader_epoch < own.epoch
         && epochs.epoch_to_check(own.next_offset - 1) == Some(own.epoch)
+        && epochs.epoch_to_check(found.base_offset) != Some(found.partition_leader_epoch)
 }
 
 /// Whether the batch before `tail` is stale, or is damaged rather than another one while nothing else is in the place of

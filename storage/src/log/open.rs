@@ -213,12 +213,16 @@ impl OpenLog {
         });
         let written_below = journaled.map_or(0, |last| last.next_offset);
         let epochs = (epochs, written_below.max(self.recovery_point));
+        let is_metadata = self.is_metadata();
         let mut log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
-        (log.epochs.get_mut().unconfirmed).take_if(|entry| {
-            last_journaled.is_some_and(|last| {
-                last.epoch == entry.epoch && last.next_offset > entry.start_offset
-            })
-        });
+        let last = (log.log_end_offset(), log.latest_epoch());
+        // No election compares metadata logs by their checkpoints.
+        if is_metadata
+            || last_journaled
+                .is_some_and(|it| (it.next_offset, Some(LeaderEpoch(it.epoch))) == last)
+        {
+            log.believe_last_epoch();
+        }
         log.expire_recovered_producers(now_ms, expiration_ms);
         *log.start_file.lock() = start_file;
         log.rewriting.lock().txn_checksums = txn_checksums;

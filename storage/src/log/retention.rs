@@ -297,9 +297,9 @@ impl Log {
         }
     }
 
-    /// Flushes the leader epochs after the log start has moved; after an error, sweeps try again. While the file begins
-    /// too early, a start would take the deleted records for [lost](super::holes).
-    fn flush_epochs_or_warn(&self) {
+    /// Flushes the leader epochs; after an error, sweeps try again. While the file begins before a log start that has
+    /// moved, a start would take the deleted records for [lost](super::holes).
+    pub(super) fn flush_epochs_or_warn(&self) {
         if let Err(error) = LeaderEpochCache::flush_shared(&self.epochs) {
             tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot write the leader epoch checkpoint");
         }

@@ -125,6 +125,7 @@ impl Scene {
             },
             end,
             is_synced: false,
+            damage: None,
         }
     }
 

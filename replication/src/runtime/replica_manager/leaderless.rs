@@ -5,7 +5,7 @@
 //! special care.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use arc_swap::ArcSwap;
 use highwater_storage::types::PartitionEpoch;
@@ -88,6 +88,7 @@ impl Leaderless {
                 end,
                 intact,
                 is_synced: log.is_some_and(Log::has_evidence),
+                damage: log.and_then(uncommitted_damage),
             };
             is_known.then_some(report)
         };
@@ -112,7 +113,7 @@ impl Leaderless {
 
 /// Describes the end of `log`, by which the controller compares the replicas of a leaderless
 /// partition: its end offset, and its latest leader epochs with their start offsets. A log with a
-/// hole (offsets lost on disk) or a doubted end may report a lower end, so that a whole log wins.
+/// hole (offsets lost on disk) or an unconfirmed last epoch may report a lower end, so that a whole log wins.
 fn log_end(log: &Log) -> LogEnd {
     // This is the log with which the replica would lead.
     if let Some(old) = log.outdated_log() {
@@ -131,16 +132,22 @@ fn log_end(log: &Log) -> LogEnd {
         };
         end_offset_in_election(hole.start, committed)
     });
-    end_at(log, offset.min(log.doubted_end().unwrap_or(offset)))
+    end_at(log, offset.min(log.unconfirmed_offset().unwrap_or(offset)))
+}
+
+/// The last damaged offsets of `log`, unless they are known to be committed.
+fn uncommitted_damage(log: &Log) -> Option<Range<i64>> {
+    let last = log.damage().pop().filter(|it| !it.may_be_sound)?;
+    Some(last.offsets).filter(|it| it.start >= log.high_watermark() && log.outdated_log().is_none())
 }
 
 /// The part of `log` that lacks nothing.
 fn intact(log: &Log) -> Intact {
-    if log.outdated_log().is_some() || log.is_incomplete() || log.doubted_end().is_some() {
-        Intact::Unknown
-    } else if log.is_whole() {
+    if log.is_whole() {
         let log_start_offset = log.log_start_offset();
         Intact::Whole { log_start_offset }
+    } else if log.outdated_log().is_some() || log.is_incomplete() {
+        Intact::Unknown
     } else if let Some(last) = log.hole_before_intact_tail() {
         let end = end_at(log, log.log_end_offset());
         Intact::BehindHoles { last, end }

@@ -221,18 +221,6 @@ fn after_a_crash_damage_at_the_synced_end_keeps_its_offsets() {
 }
 
 #[test]
-fn damage_is_a_doubted_end_only_if_it_is_last_and_not_known_to_be_committed() {
-    for (damaged, committed, doubted) in [(4, 4, Some(4)), (4, 5, None), (3, 0, None)] {
-        let (fixture, log) = with(LogConfig::default(), run(0..5, 0, 0));
-        drop(log);
-        overwrite(&fixture, (damaged + 1) * size() - 2, &[0xee]);
-        let log = fixture.open_after_crash(5);
-        log.set_high_watermark(committed);
-        assert_eq!((served(&log).1.len(), log.doubted_end()), (1, doubted));
-    }
-}
-
-#[test]
 fn a_truncation_beside_damage_keeps_the_offsets_below_it() {
     for zeroed in [10..15, 15..20, 18..23, 20..25, 22..25] {
         let (fixture, log) = with(LogConfig::default(), run(0..40, 0, 0));

@@ -272,3 +272,41 @@ fn the_evidence_follows_what_earlier_releases_read_and_send() {
     let earlier = decode_reports(&ends, &intact[..intact.len() - 1]).unwrap();
     assert!(!earlier[0].is_synced);
 }
+
+#[test]
+fn damage_that_a_witness_shows_to_be_uncommitted_does_not_win_also_while_a_replica_is_down() {
+    for (witness_end, damage, leader) in [(5, 5..9, 2), (5, 6..7, 2), (7, 6..7, 1)] {
+        let mut scene = Scene::syncing(&[1, 2, 3], "2");
+        scene.fence(&[3, 2, 1]);
+        scene.restart(&[1, 2]);
+        scene.report_as(1, up_to(9), |it| it.damage = Some(damage));
+        scene.report_synced(2, up_to(witness_end));
+        let before = scene.image.clone();
+        assert_eq!(scene.leader_in_the_end(), leader);
+        assert_eq!(scene.risks_since(&before), []);
+    }
+}
+
+#[test]
+fn without_a_witness_a_damaged_log_loses_only_to_one_with_all_that_it_can_read() {
+    for (other_end, damage, leader) in [(5, 5..9, 2), (4, 5..9, 1), (5, 5..8, 1), (9, 5..9, 1)] {
+        let mut scene = Scene::syncing(&[1, 2], "1");
+        scene.fence(&[2, 1]);
+        scene.restart(&[2, 1]);
+        scene.report_as(1, up_to(9), |it| it.damage = Some(damage));
+        scene.report_synced(2, up_to(other_end));
+        assert_eq!(scene.leader_at(0), leader);
+    }
+}
+
+#[test]
+fn damage_is_read_as_written() {
+    let scene = Scene::syncing(&[1], "1");
+    let reports = [None, Some(5..7), None].map(|damage| LogEndReport {
+        damage,
+        ..scene.report_of(up_to(9))
+    });
+    let (ends, intact) = encode_reports(&reports);
+    assert_eq!(decode_reports(&ends, &intact).unwrap(), reports);
+    assert!(decode_reports(&ends, &intact[..intact.len() - 1]).is_err());
+}

@@ -38,26 +38,47 @@ fn a_replay_goes_on_behind_a_stale_batch_and_replaces_one() {
     }
 }
 
+/// Leaves three batches of epoch 2, of which the last claims epoch 3.
+fn crashed_with_flipped_epoch() -> tempfile::TempDir {
+    let root = tempfile::tempdir().unwrap();
+    crash_after(root.path(), |_, log| {
+        (0..3).for_each(|value| append_in_epoch(log, value, 2));
+        log.flush_owed().unwrap();
+    });
+    let last = 2 * batch(0, 1).len();
+    change_segment(root.path(), |bytes| bytes[last + EPOCH_BYTE] ^= 1);
+    root
+}
+
 #[test]
-fn an_epoch_that_only_the_last_batch_has_is_doubted_until_there_is_a_leader() {
-    for is_follower in [false, true] {
-        let root = tempfile::tempdir().unwrap();
+fn an_epoch_that_only_the_last_batch_has_is_believed_by_a_leader_and_by_no_follower() {
+    for (is_follower, end) in [(false, (3, 3)), (true, (2, 2))] {
+        let root = crashed_with_flipped_epoch();
         crash_after(root.path(), |_, log| {
-            (0..3).for_each(|value| append_in_epoch(log, value, 2));
-            log.flush_owed().unwrap();
+            log.doubt_epochs_above(LeaderEpoch(3)).unwrap();
+            assert_eq!(log.unconfirmed_offset(), Some(2));
+            if is_follower {
+                log.set_aside_unconfirmed(NOW_MS).unwrap();
+            }
+            log.on_leader_elected();
         });
-        let last = 2 * batch(0, 1).len();
-        change_segment(root.path(), |bytes| bytes[last + EPOCH_BYTE] ^= 1);
         let (_logs, log) = start(root.path());
-        log.doubt_epochs_above(LeaderEpoch(3)).unwrap();
-        assert_eq!((log.doubted_end(), log.is_whole()), (Some(2), false));
-        if is_follower {
-            log.set_aside_unconfirmed(NOW_MS).unwrap();
-        }
-        log.on_leader_elected();
-        assert_eq!((log.doubted_end(), log.is_whole()), (None, true));
-        assert_eq!(log.log_end_offset(), 3 - i64::from(is_follower));
+        assert_eq!(log.unconfirmed_offset(), None);
+        assert_eq!((log.log_end_offset(), log.latest_epoch().unwrap().0), end);
     }
+}
+
+#[test]
+fn a_second_start_does_not_confirm_an_epoch() {
+    let root = crashed_with_flipped_epoch();
+    crash_after(root.path(), |_, _| {});
+    let (logs, log) = start(root.path());
+    assert_eq!(log.unconfirmed_offset(), Some(2));
+    logs.close(1).unwrap();
+    drop((logs, log));
+    let (_logs, log) = start(root.path());
+    assert_eq!(log.latest_epoch(), Some(LeaderEpoch(2)));
+    assert!(log.damage_at(2).unwrap().is_some());
 }
 
 #[test]
@@ -71,7 +92,7 @@ fn an_epoch_that_the_journal_has_is_not_doubted() {
     std::fs::write(checkpoint(root.path()), earlier).unwrap();
     let (_logs, log) = start(root.path());
     assert_eq!(log.latest_epoch(), Some(LeaderEpoch(3)));
-    assert_eq!(log.doubted_end(), None);
+    assert_eq!(log.unconfirmed_offset(), None);
 }
 
 #[test]

@@ -1,15 +1,15 @@
-//! The end of a crashed log that must not decide an election.
+//! A leader epoch that only the last batch of a crashed log has.
 //!
-//! | the log ends in | if it won by that |
-//! |---|---|
-//! | damage that is not known to be committed | its followers could never get past it, unless one has a copy |
-//! | a batch whose leader epoch neither the checkpoint nor the journal has | a flipped bit would become the epoch of that batch on all replicas |
-//!
-//! An election takes such a log to end before that, and not to be whole. If it wins all the same, it keeps its end.
+//! A power cut may have taken the checkpoint that had it, or a bit of the batch has flipped. In the second case the log
+//! would win an election against longer ones. So the epoch is *unconfirmed*: it stays out of the checkpoint, and an
+//! election takes the log to end before that batch. A replica that wins all the same believes it, and a follower fetches
+//! it again.
 //!
 //! # Invariant
 //!
 //! The epoch of a batch that was acknowledged as synced is in the journal or the checkpoint, or a later batch has it too.
+
+use highwater_host::aside;
 
 use super::Log;
 use crate::errors::StorageError;
@@ -17,20 +17,18 @@ use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::types::LeaderEpoch;
 
 impl Log {
-    /// The offset from which the end of the log is in doubt. Does not touch the disk.
-    pub fn doubted_end(&self) -> Option<i64> {
-        let damaged = self.damage().pop().filter(|it| {
-            !it.may_be_sound
-                && it.offsets.end == self.log_end_offset()
-                && it.offsets.start >= self.high_watermark()
-        });
-        (damaged.map(|it| it.offsets.start)).or_else(|| self.unconfirmed_offset())
-    }
-
     /// The offset of the last batch, if nothing else shows that its epoch is later than that of the batch before it.
-    pub(super) fn unconfirmed_offset(&self) -> Option<i64> {
+    pub fn unconfirmed_offset(&self) -> Option<i64> {
         let entry = self.epochs.read().unconfirmed?;
         Some(entry.start_offset).filter(|offset| *offset > self.log_start_offset())
+    }
+
+    /// Takes an unconfirmed epoch for right, and writes it. An error is only logged.
+    pub(super) fn believe_last_epoch(&self) {
+        if self.epochs.read().unconfirmed.is_some() {
+            self.epochs.write().confirm();
+            aside::run(|| self.flush_epochs_or_warn());
+        }
     }
 
     /// For a replica that is about to follow: truncates a last batch of an unconfirmed epoch, so that it is fetched again.
@@ -70,8 +68,8 @@ impl Log {
             (self.epoch_for_offset(last.base_offset - 1))
                 .is_some_and(|earlier| earlier.0 < last.partition_leader_epoch)
         });
-        if begins_epoch && let Err(error) = LeaderEpochCache::flush_shared(&self.epochs) {
-            tracing::warn!(%error, "cannot sync the leader epoch checkpoint");
+        if begins_epoch {
+            self.flush_epochs_or_warn();
         }
     }
 }

@@ -40,6 +40,14 @@ pub(crate) struct EpochEntry {
     pub(crate) start_offset: i64,
 }
 
+/// The latest epoch, if a start has learnt it from the last batch alone.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Unconfirmed {
+    pub(crate) entry: EpochEntry,
+    /// The epoch that the file has for that batch, and keeps.
+    pub(crate) listed_epoch: i32,
+}
+
 /// The epochs of one log.
 #[derive(Debug, Clone)]
 pub(crate) struct LeaderEpochCache {
@@ -57,8 +65,7 @@ pub(crate) struct LeaderEpochCache {
     pub(crate) has_starts_in_gaps: bool,
     /// Whether the file that was read had a checksum.
     pub(crate) was_sealed: bool,
-    /// The latest epoch, if the start has learnt it from the last batch alone. The file does not get it.
-    pub(crate) unconfirmed: Option<EpochEntry>,
+    pub(crate) unconfirmed: Option<Unconfirmed>,
     /// The entries ascend, so they cannot have the epochs of the batches before one whose epoch is lower, as in a log
     /// that has come from another cluster. This is the last such offset that is known.
     pub(crate) unchecked_below: i64,
@@ -113,9 +120,11 @@ impl LeaderEpochCache {
     /// Writes the epochs as the `leader-epoch-checkpoint` of `dir`. The epoch of the last deleted record, if known,
     /// comes first, so that a restart still knows the epoch just before the log start.
     fn write_in(&self, dir: &Path, durability: Durability) -> Result<(), StorageError> {
-        let confirmed = (self.entries.iter()).filter(|it| Some(**it) != self.unconfirmed);
-        let entries = self.last_deleted.iter().chain(confirmed);
-        let mut entries = Vec::from_iter(entries.map(|entry| (entry.epoch, entry.start_offset)));
+        let listed = |entry: &EpochEntry| match self.unconfirmed {
+            Some(it) if it.entry == *entry => (it.listed_epoch, entry.start_offset),
+            _ => (entry.epoch, entry.start_offset),
+        };
+        let mut entries = Vec::from_iter(self.last_deleted.iter().chain(&self.entries).map(listed));
         entries.dedup_by_key(|(epoch, _)| *epoch);
         write_leader_epochs(dir, &entries, durability)
     }
@@ -188,7 +197,8 @@ impl LeaderEpochCache {
     /// Drops the epochs that begin at `end_offset` or later.
     pub(crate) fn truncate_from_end(&mut self, end_offset: i64) {
         self.unchecked_below = self.unchecked_below.min(end_offset);
-        self.unconfirmed.take_if(|it| it.start_offset >= end_offset);
+        self.unconfirmed
+            .take_if(|it| it.entry.start_offset >= end_offset);
         let keep = self
             .entries
             .partition_point(|entry| entry.start_offset < end_offset);

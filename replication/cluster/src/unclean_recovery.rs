@@ -416,7 +416,7 @@ impl Recovery {
             rules,
             partition,
             change,
-            successors(choice.leader, &reports, &logs),
+            successors(choice.leader, &reports, change.contenders().len(), &logs),
         );
         let lacks_nobody = choice.awaited.is_empty() && reports.len() == change.contenders().len();
         choice.is_clean = lacks_nobody || has_enough_logs(rules, partition, &reports);
@@ -440,7 +440,7 @@ impl Recovery {
         awaited.retain(|id| report(id).is_none());
         let mut choice = choose_among(rules, partition, change, logs.clone(), awaited)?;
         let reports = Vec::from_iter(contenders.iter().filter_map(|id| Some((*id, report(id)?))));
-        let instead_of = |winner| successors(winner, &reports, &[]);
+        let instead_of = |winner| successors(winner, &reports, change.contenders().len(), &[]);
         let Intact::Whole { log_start_offset } = report(&choice.leader)?.intact else {
             choice.prefer(rules, partition, change, instead_of(choice.leader));
             return Some(choice);

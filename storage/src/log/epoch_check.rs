@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use super::Log;
 use crate::errors::{ReadError, StorageError};
-use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache};
+use crate::leader_epoch_cache::{EpochEntry, LeaderEpochCache, Unconfirmed};
 use crate::record_batch::BatchHeader;
 use crate::segment::Segment;
 use crate::segment::check::{Expected, Fault, Shape};
@@ -49,11 +49,18 @@ impl EpochCheck<'_> {
         }
         if let Some((latest, earlier)) = epochs.entries().split_last()
             && epochs.was_sealed
-            && earlier == found
+            && let Some(listed) = found.last().filter(|it| it.epoch < latest.epoch)
+            && (found
+                .iter()
+                .filter(|it| it.start_offset != latest.start_offset))
+            .eq(earlier)
             && (self.batch_from(latest.start_offset)?)
                 .is_some_and(|batch| batch.next_offset() == self.end_offset)
         {
-            epochs.unconfirmed = Some(*latest);
+            epochs.unconfirmed = Some(Unconfirmed {
+                entry: *latest,
+                listed_epoch: listed.epoch,
+            });
         }
         let first_corrected = epochs.entries().iter().find(|new| !found.contains(new));
         tracing::warn!(

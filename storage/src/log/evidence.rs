@@ -79,10 +79,10 @@ impl OpenLog {
 }
 
 impl Log {
-    /// Removes the file of a log that has just been opened, if records are missing or about to be fetched again. What
-    /// shows that may go away before they are back.
+    /// Removes the file of a log that has just been opened, if records are missing. What shows that may go away before
+    /// they are back.
     pub(super) fn check_evidence(&mut self) -> Result<(), StorageError> {
-        if !self.is_whole() || self.unconfirmed_offset().is_some() {
+        if !self.is_whole() {
             let _writer = self.writer.lock();
             self.void_evidence_for_loss()?;
         }

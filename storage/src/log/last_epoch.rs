@@ -1,9 +1,9 @@
 //! A leader epoch that only the last batch of a crashed log has.
 //!
 //! A power cut may have taken the checkpoint that had it, or a bit of the batch has flipped. In the second case the log
-//! would win an election against longer ones. So the epoch is *unconfirmed*: it stays out of the checkpoint, and an
-//! election takes the log to end before that batch. A replica that wins all the same believes it, and a follower fetches
-//! it again.
+//! would win an election against longer ones. So the epoch is *unconfirmed* until the partition has a leader: it stays out
+//! of the checkpoint, the log is [incomplete](super::incomplete), and an election takes it to end before that batch. A
+//! replica that wins all the same believes the epoch, and a follower fetches the batch again.
 //!
 //! # Invariant
 //!
@@ -12,15 +12,63 @@
 use highwater_host::aside;
 
 use super::Log;
+use super::epoch_check::EpochCheck;
+use super::listing::Listing;
+use super::open::OpenLog;
 use crate::errors::StorageError;
-use crate::leader_epoch_cache::LeaderEpochCache;
+use crate::leader_epoch_cache::{LeaderEpochCache, Unconfirmed};
+use crate::record_batch::BatchId;
+use crate::segment::list::SegmentList;
 use crate::types::LeaderEpoch;
 
+impl OpenLog {
+    /// [Checks](super::epoch_check) the `epochs` against the `segments`, which end at `end_offset`. The journal has the
+    /// true epoch of the `last_journaled` batch.
+    pub(super) fn check_epochs(
+        &self,
+        listing: &mut Listing,
+        segments: &SegmentList,
+        end_offset: i64,
+        last_journaled: Option<BatchId>,
+        epochs: &mut LeaderEpochCache,
+    ) -> Result<(), StorageError> {
+        let agreed = |epochs: &LeaderEpochCache| {
+            let epoch_of = |it: &BatchId| epochs.epoch_for_offset(it.next_offset - 1);
+            let last = last_journaled.filter(|it| epoch_of(it) == Some(LeaderEpoch(it.epoch)));
+            last.map_or(0, |it| it.next_offset)
+        };
+        // The recovery point may have passed a batch whose epoch is still unconfirmed.
+        let flushed_below = if listing.is_incomplete {
+            self.recovery_point.min(end_offset - 1)
+        } else {
+            self.recovery_point
+        };
+        if !self.was_clean {
+            epochs.on_crashed_at(self.recovery_point);
+        }
+        let check = EpochCheck {
+            topic_partition: &self.topic_partition,
+            segments,
+            start_offset: self.start_offset_of(segments),
+            end_offset,
+            written_below: flushed_below.max(agreed(epochs)),
+        };
+        check.run(epochs)?;
+        // No election compares metadata logs by their checkpoints.
+        if self.is_metadata() || agreed(epochs) == end_offset {
+            epochs.confirm();
+        }
+        if epochs.unconfirmed.is_some() {
+            self.mark_as_incomplete(listing)?;
+        }
+        Ok(())
+    }
+}
+
 impl Log {
-    /// The offset of the last batch, if nothing else shows that its epoch is later than that of the batch before it.
+    /// The offset of the last batch, if its epoch is later than the checkpoint says and nothing else confirms it.
     pub fn unconfirmed_offset(&self) -> Option<i64> {
-        let entry = self.epochs.read().unconfirmed?;
-        Some(entry.start_offset).filter(|offset| *offset > self.log_start_offset())
+        Some(self.epochs.read().unconfirmed?.entry.start_offset)
     }
 
     /// Takes an unconfirmed epoch for right, and writes it. An error is only logged.
@@ -46,10 +94,17 @@ impl Log {
     /// When the log cannot be read, or its checkpoint cannot be written.
     pub fn doubt_epochs_above(&self, leader_epoch: LeaderEpoch) -> Result<(), StorageError> {
         let unconfirmed = self.epochs.read().unconfirmed;
-        let Some(entry) = unconfirmed.filter(|it| it.epoch > leader_epoch.0) else {
+        let Some(Unconfirmed {
+            entry,
+            listed_epoch,
+        }) = unconfirmed.filter(|it| it.entry.epoch > leader_epoch.0)
+        else {
             return Ok(());
         };
-        self.epochs.write().truncate_from_end(entry.start_offset);
+        let mut epochs = self.epochs.write();
+        epochs.truncate_from_end(entry.start_offset);
+        epochs.assign(LeaderEpoch(listed_epoch), entry.start_offset);
+        drop(epochs);
         self.flaw_at(entry.start_offset)?;
         LeaderEpochCache::flush_shared(&self.epochs)
     }
@@ -65,8 +120,8 @@ impl Log {
         // Readers report a damaged batch.
         let last = segment.use_briefly(|| segment.last_before(end_offset));
         let begins_epoch = last.ok().flatten().is_some_and(|last| {
-            (self.epoch_for_offset(last.base_offset - 1))
-                .is_some_and(|earlier| earlier.0 < last.partition_leader_epoch)
+            let earlier = self.epoch_for_offset(last.base_offset - 1);
+            earlier.map_or(0, |it| it.0) < last.partition_leader_epoch
         });
         if begins_epoch {
             self.flush_epochs_or_warn();

@@ -22,7 +22,6 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use parking_lot::{Mutex, RwLock};
 
 use super::damage::{Damage, Remainder, keep_file, keep_segments};
-use super::epoch_check::EpochCheck;
 use super::evicted_producers::load_evicted_files;
 use super::holes::{extents, remember_holes};
 use super::idle::Idleness;
@@ -46,7 +45,7 @@ use crate::producer_state::{ProducerMemory, ProducerStateManager};
 use crate::segment::check::UNKNOWN_END;
 use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, Segment};
-use crate::types::{CLUSTER_METADATA_TOPIC, LeaderEpoch, TopicPartition};
+use crate::types::{CLUSTER_METADATA_TOPIC, TopicPartition};
 
 #[derive(Debug)]
 pub(crate) struct OpenLog {
@@ -206,23 +205,16 @@ impl OpenLog {
         mark.take_if(|_| have_changed);
         let txn_checksums = find_damaged_txn_indexes(&dir, &mut listing, &segments)?;
         let (now_ms, expiration_ms) = (self.now_ms, self.producer_id_expiration_ms);
-        // The journal has the true epoch of its last batch. If the checkpoint agrees, a power cut has not taken that.
         let last_journaled = tails.last().map(|tail| tail.end().previous);
-        let journaled = last_journaled.filter(|last| {
-            epochs.epoch_for_offset(last.next_offset - 1) == Some(LeaderEpoch(last.epoch))
-        });
-        let written_below = journaled.map_or(0, |last| last.next_offset);
-        let epochs = (epochs, written_below.max(self.recovery_point));
-        let is_metadata = self.is_metadata();
+        let segments = SegmentList::new(segments);
+        self.check_epochs(
+            &mut listing,
+            &segments,
+            tail.next_offset,
+            last_journaled,
+            &mut epochs,
+        )?;
         let mut log = self.assemble(&listing, topic_id, segments, tail, epochs, mark.as_ref())?;
-        let last = (log.log_end_offset(), log.latest_epoch());
-        // No election compares metadata logs by their checkpoints.
-        if is_metadata
-            || last_journaled
-                .is_some_and(|it| (it.next_offset, Some(LeaderEpoch(it.epoch))) == last)
-        {
-            log.believe_last_epoch();
-        }
         log.expire_recovered_producers(now_ms, expiration_ms);
         *log.start_file.lock() = start_file;
         log.rewriting.lock().txn_checksums = txn_checksums;
@@ -283,6 +275,12 @@ impl OpenLog {
             journal.cut(&self.log_dir, std::slice::from_ref(name), end_offset)?;
         }
         Ok(())
+    }
+
+    /// The start offset of a log with these `segments`.
+    pub(super) fn start_offset_of(&self, segments: &SegmentList) -> i64 {
+        let first_offset = segments.as_slice().first().map(|it| it.base_offset());
+        self.log_start_offset.max(first_offset).unwrap_or(0)
     }
 
     /// Whether this is the log of the cluster metadata.
@@ -481,32 +479,20 @@ impl OpenLog {
         damage.keep_remainder(segment)
     }
 
-    /// Builds the [`Log`] from its recovered segments: checks the leader epochs, rebuilds producer state, and clamps
-    /// the checkpointed offsets to the log.
+    /// Builds the [`Log`] from its recovered segments: rebuilds producer state, and clamps the checkpointed offsets to
+    /// the log.
     fn assemble(
         self,
         listing: &Listing,
         topic_id: Option<crate::types::TopicId>,
-        segments: Vec<Arc<Segment>>,
+        segments: SegmentList,
         tail: Tail,
-        (mut epochs, written_below): (LeaderEpochCache, i64),
+        epochs: LeaderEpochCache,
         mark: Option<&RecoveryMark>,
     ) -> Result<Log, StorageError> {
-        let first_offset = segments.first().map_or(0, |first| first.base_offset());
-        let log_start_offset = self.log_start_offset.unwrap_or(0).max(first_offset);
-        let log_end_offset = tail.next_offset;
-        let segments = SegmentList::new(segments);
-        let check = EpochCheck {
-            topic_partition: &self.topic_partition,
-            segments: &segments,
-            start_offset: log_start_offset,
-            end_offset: log_end_offset,
-            written_below,
-        };
-        if !self.was_clean {
-            epochs.on_crashed_at(self.recovery_point);
-        }
-        check.run(&mut epochs)?;
+        let first_offset = (segments.as_slice().first()).map_or(0, |first| first.base_offset());
+        let (log_start_offset, log_end_offset) =
+            (self.start_offset_of(&segments), tail.next_offset);
         let mut producers = ProducerStateManager::within(
             self.topic_partition.clone(),
             self.producer_memory.as_ref(),

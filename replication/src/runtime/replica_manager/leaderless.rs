@@ -132,7 +132,12 @@ fn log_end(log: &Log) -> LogEnd {
         };
         end_offset_in_election(hole.start, committed)
     });
-    end_at(log, offset.min(log.unconfirmed_offset().unwrap_or(offset)))
+    let Some(unconfirmed) = log.unconfirmed_offset() else {
+        return end_at(log, offset);
+    };
+    let mut end = end_at(log, offset.min(unconfirmed));
+    (end.epochs).retain(|(epoch, _)| Some(*epoch) < log.latest_epoch());
+    end
 }
 
 /// The last damaged offsets of `log`, unless they are known to be committed.

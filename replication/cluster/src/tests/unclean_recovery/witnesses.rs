@@ -300,6 +300,18 @@ fn without_a_witness_a_damaged_log_loses_only_to_one_with_all_that_it_can_read()
 }
 
 #[test]
+fn a_damaged_log_keeps_its_offsets_while_a_replica_that_may_have_them_is_absent() {
+    let mut scene = Scene::syncing(&[1, 2, 3], "2");
+    scene.fence(&[3, 2, 1]);
+    scene.restart(&[2]);
+    scene.fence(&[2]);
+    scene.restart(&[1, 3]);
+    scene.report_as(1, up_to(9), |it| it.damage = Some(5..9));
+    scene.report_synced(3, up_to(5));
+    assert_eq!(scene.leader_in_the_end(), 1);
+}
+
+#[test]
 fn damage_is_read_as_written() {
     let scene = Scene::syncing(&[1], "1");
     let reports = [None, Some(5..7), None].map(|damage| LogEndReport {

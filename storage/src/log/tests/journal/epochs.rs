@@ -38,47 +38,58 @@ fn a_replay_goes_on_behind_a_stale_batch_and_replaces_one() {
     }
 }
 
-/// Leaves three batches of epoch 2, of which the last claims epoch 3.
-fn crashed_with_flipped_epoch() -> tempfile::TempDir {
-    let root = tempfile::tempdir().unwrap();
+/// Logs whose last batch is of epoch 2: within it, at its start, and alone.
+const ENDING_IN_2: [&[i32]; 3] = [&[2, 2, 2], &[0, 0, 2], &[2]];
+
+/// Leaves a batch of each of the `epochs`, of which the last claims epoch 3.
+fn crashed_with_flipped_epoch(epochs: &[i32]) -> (tempfile::TempDir, i64) {
+    let (root, last) = (tempfile::tempdir().unwrap(), epochs.len() - 1);
     crash_after(root.path(), |_, log| {
-        (0..3).for_each(|value| append_in_epoch(log, value, 2));
+        (epochs.iter()).for_each(|epoch| append_in_epoch(log, 0, *epoch));
         log.flush_owed().unwrap();
     });
-    let last = 2 * batch(0, 1).len();
-    change_segment(root.path(), |bytes| bytes[last + EPOCH_BYTE] ^= 1);
-    root
+    let at = last * batch(0, 1).len() + EPOCH_BYTE;
+    change_segment(root.path(), |bytes| bytes[at] ^= 1);
+    (root, last as i64)
 }
 
 #[test]
 fn an_epoch_that_only_the_last_batch_has_is_believed_by_a_leader_and_by_no_follower() {
-    for (is_follower, end) in [(false, (3, 3)), (true, (2, 2))] {
-        let root = crashed_with_flipped_epoch();
+    for (epochs, is_follower) in ENDING_IN_2
+        .into_iter()
+        .flat_map(|it| [(it, false), (it, true)])
+    {
+        let (root, last) = crashed_with_flipped_epoch(epochs);
         crash_after(root.path(), |_, log| {
             log.doubt_epochs_above(LeaderEpoch(3)).unwrap();
-            assert_eq!(log.unconfirmed_offset(), Some(2));
+            assert_eq!(log.unconfirmed_offset(), Some(last));
             if is_follower {
                 log.set_aside_unconfirmed(NOW_MS).unwrap();
             }
             log.on_leader_elected();
         });
         let (_logs, log) = start(root.path());
-        assert_eq!(log.unconfirmed_offset(), None);
-        assert_eq!((log.log_end_offset(), log.latest_epoch().unwrap().0), end);
+        assert_eq!((log.unconfirmed_offset(), log.is_whole()), (None, true));
+        assert_eq!(log.log_end_offset(), last + i64::from(!is_follower));
+        assert_eq!(log.latest_epoch() == Some(LeaderEpoch(3)), !is_follower);
     }
 }
 
 #[test]
-fn a_second_start_does_not_confirm_an_epoch() {
-    let root = crashed_with_flipped_epoch();
-    crash_after(root.path(), |_, _| {});
-    let (logs, log) = start(root.path());
-    assert_eq!(log.unconfirmed_offset(), Some(2));
-    logs.close(1).unwrap();
-    drop((logs, log));
-    let (_logs, log) = start(root.path());
-    assert_eq!(log.latest_epoch(), Some(LeaderEpoch(2)));
-    assert!(log.damage_at(2).unwrap().is_some());
+fn an_epoch_stays_unconfirmed_through_restarts_and_is_damage_if_the_partition_never_had_it() {
+    for epochs in ENDING_IN_2 {
+        let (root, last) = crashed_with_flipped_epoch(epochs);
+        crash_after(root.path(), |_, _| {});
+        crash_after(root.path(), |logs, _| logs.close(1).unwrap());
+        let (_logs, log) = start(root.path());
+        assert_eq!(
+            (log.unconfirmed_offset(), log.damage()),
+            (Some(last), vec![])
+        );
+        log.doubt_epochs_above(LeaderEpoch(2)).unwrap();
+        assert_eq!(log.latest_epoch(), Some(LeaderEpoch(2)));
+        assert!(log.damage_at(last).unwrap().is_some());
+    }
 }
 
 #[test]
@@ -97,10 +108,17 @@ fn an_epoch_that_the_journal_has_is_not_doubted() {
 
 #[test]
 fn the_checkpoint_is_synced_with_a_segment_whose_last_batch_begins_an_epoch() {
-    for (epochs, is_synced) in [([2, 2, 2], false), ([2, 2, 3], true), ([2, 3, 3], false)] {
+    let cases: [(&[i32], _); 5] = [
+        (&[2, 2], false),
+        (&[2, 3], true),
+        (&[2, 3, 3], false),
+        (&[0], false),
+        (&[1], true),
+    ];
+    for (epochs, is_synced) in cases {
         let root = tempfile::tempdir().unwrap();
         let (_logs, log) = start(root.path());
-        (epochs.into_iter()).for_each(|epoch| append_in_epoch(&log, 0, epoch));
+        (epochs.iter()).for_each(|epoch| append_in_epoch(&log, 0, *epoch));
         let synced = Syncs::during(|| log.flush_owed().unwrap());
         assert_eq!(synced.contains(&checkpoint(root.path())), is_synced);
     }

@@ -214,13 +214,15 @@ pub(crate) fn wait_for_coordinator(broker: &Broker, group: &str) {
             .expect("FindCoordinator is answered");
         (reply.coordinators[0].error_code == code::NONE).then_some(())
     });
-    // It may still be loading.
-    let request = kafka_protocol::messages::HeartbeatRequest::default()
+    // Offsets are served last: heartbeats are answered before what the coordinator has loaded is committed.
+    let request = kafka_protocol::messages::OffsetFetchRequest::default()
         .with_group_id(group_id(group))
-        .with_member_id(s("nobody"));
+        .with_topics(None);
     eventually(Duration::from_secs(60), "the group is loaded", || {
-        let reply = connection.call(3, &request).expect("Heartbeat is answered");
-        (reply.error_code == code::UNKNOWN_MEMBER_ID).then_some(())
+        let reply = connection
+            .call(7, &request)
+            .expect("OffsetFetch is answered");
+        (reply.error_code == code::NONE).then_some(())
     });
 }
 

@@ -67,14 +67,14 @@ impl Report {
 
 /// Runs a case, and returns the excuse without which it fails.
 fn judge(case: &Case<'_>) -> Result<Option<Excuse>, Failure> {
-    let attempt = |unjudged| {
-        let result = catch_unwind(AssertUnwindSafe(|| run(case, unjudged)));
+    let attempt = |excuse| {
+        let result = catch_unwind(AssertUnwindSafe(|| run(case, excuse)));
         match PANICS.lock().remove(&case.to_string()) {
             Some(text) => Err(Failure(Violation::Panic, text)),
             None => result.expect("a panic is recorded"),
         }
     };
-    let Err(failure) = attempt(0..0) else {
+    let Err(failure) = attempt(None) else {
         return Ok(None);
     };
     let (excuse, unjudged) = Excuse::of(case).ok_or(failure)?;
@@ -83,7 +83,7 @@ fn judge(case: &Case<'_>) -> Result<Option<Excuse>, Failure> {
         ?unjudged,
         "the case has failed, and runs again with its excuse"
     );
-    attempt(unjudged).map(|()| Some(excuse))
+    attempt(Some((excuse, unjudged))).map(|()| Some(excuse))
 }
 
 fn record_panics() {

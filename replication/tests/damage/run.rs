@@ -14,6 +14,7 @@ use highwater_storage::record_batch::RecordBatchBuilder;
 use crate::case::{Case, Event, Place};
 use crate::cluster::{B1, B2, B3, Cluster, finish_blocking_work};
 use crate::damage::Damage;
+use crate::excuses::Excuse;
 use crate::files::Files;
 use crate::logs::records;
 use crate::machine::Machine;
@@ -26,8 +27,8 @@ const MOMENT: Duration = Duration::from_millis(20);
 /// A repair may uncover more damage, so a replica is read up to this often.
 const READINGS: usize = 4;
 
-/// The oracle leaves out the `unjudged` offsets.
-pub(crate) fn run(case: &Case<'_>, unjudged: Range<i64>) -> Result<(), Failure> {
+/// With an `excuse`, the oracle leaves out its offsets.
+pub(crate) fn run(case: &Case<'_>, excuse: Option<(Excuse, Range<i64>)>) -> Result<(), Failure> {
     Machine::run(&case.to_string(), async |machine| {
         machine.pass(Duration::from_secs(60));
         let cluster = Cluster::new(machine, case.place.brokers(), case.log.next_leader_epoch);
@@ -40,8 +41,9 @@ pub(crate) fn run(case: &Case<'_>, unjudged: Range<i64>) -> Result<(), Failure> 
         };
         run.oracle.may_withhold = case.may_withhold();
         // Only a snapshot of the producers would show that a transaction goes on behind a hole.
-        run.oracle.may_abort_across = !unjudged.is_empty() && case.event.is_power_cut();
-        run.oracle.unjudged = unjudged;
+        run.oracle.may_abort_across =
+            matches!(excuse, Some((Excuse::Hole, _))) && case.event.is_power_cut();
+        run.oracle.unjudged = excuse.map_or(0..0, |(_, offsets)| offsets);
         run.install();
         run.damage_and_event().await?;
         run.judge().await

@@ -120,12 +120,11 @@ impl Subjects {
         }
     }
 
-    /// As in Confluent's registry, a subject with a config of its own inherits no key of the global one.
+    /// A subject inherits each key that it does not set. In Confluent's registry, setting any key drops the global level.
     fn config_as_json(&self, subject: &str, default: Level) -> Value {
         let stored = |name| self.get(name).stored(Setting::Config);
-        let mut config = stored(subject)
-            .or_else(|| stored(GLOBAL))
-            .unwrap_or_default();
+        let mut config = stored(GLOBAL).unwrap_or_default();
+        config.extend(stored(subject).unwrap_or_default());
         config.entry(LEVEL).or_insert(json!(default));
         config.into()
     }

@@ -459,3 +459,22 @@ fn a_read_by_id_names_the_wanted_subject_and_the_highest_id() {
     assert!(answer["subject"] == "b" && answer["version"] == 2 && answer["maxId"] == 2);
     assert_eq!(it.ask("GET /schemas/ids/1?subject=c")["subject"], "a");
 }
+
+#[test]
+fn a_subject_inherits_each_key_that_it_does_not_set() {
+    let mut it = Registry::default();
+    it.send("PUT /config", &json!({"compatibility": "FULL"}))
+        .unwrap();
+    it.add("a", &avro(json!("int"))).unwrap();
+    it.send("PUT /config/a", &json!({"normalize": true}))
+        .unwrap();
+    let check = it.with(
+        "POST /compatibility/subjects/a/versions",
+        &avro(json!("long")),
+    );
+    assert_eq!(check["is_compatible"], false);
+    assert_eq!(
+        it.ask("GET /config/a"),
+        json!({"normalize": true, "compatibilityLevel": "FULL"})
+    );
+}

@@ -82,19 +82,18 @@ pub(in crate::cli) fn make_certs(arguments: &CertsArguments) -> anyhow::Result<S
     for hosts in &nodes {
         let file = folder.broker(&hosts[0], hosts)?;
         let entries = [
-            ("  ssl.keystore.type", "PEM".to_owned()),
-            ("  ssl.keystore.location", file.display().to_string()),
-            ("  ssl.truststore.type", "PEM".to_owned()),
+            ("ssl.keystore.type", "PEM".to_owned()),
+            ("ssl.keystore.location", file.display().to_string()),
+            ("ssl.truststore.type", "PEM".to_owned()),
             (
-                "  ssl.truststore.location",
+                "ssl.truststore.location",
                 authority_file(&dir).display().to_string(),
             ),
         ];
-        message += &format!(
-            "Node {0}, principal User:CN={0}:\n{1}",
-            hosts[0],
-            properties(&entries)
-        );
+        message += &format!("Node {0}, principal User:CN={0}:\n", hosts[0]);
+        for line in properties(&entries).lines() {
+            message += &format!("  {line}\n");
+        }
     }
     for name in &arguments.clients {
         message += &format!(

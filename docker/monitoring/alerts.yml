@@ -176,7 +176,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} records on {{ $labels.instance }} are waiting to be written to a dead-letter topic. Their dead letters may be dropped if they block the share group."
+          summary: "{{ $value }} records on {{ $labels.instance }} are waiting to be written to a dead-letter topic. The share group stops when its window is full."
           runbook: docs/groups.md#dead-letters
 
       # The second half is for a broker that has lost some before it was first scraped.

@@ -105,7 +105,7 @@ const SHARE_GROUP_KEYS: [GroupKey; 11] = [
     GroupKey {
         name: share::ISOLATION_LEVEL,
         doc: "With `read_committed`, a share group gets no records of open or aborted transactions.",
-        kind: Kind::Text("read_uncommitted", fault_of_isolation_level),
+        kind: Kind::Text("read_committed", fault_of_isolation_level),
     },
     GroupKey {
         name: share::RENEW,

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use super::child::Running;
 use super::node::Node;
-use super::process::{highwater, run, tool};
+use super::process::{highwater, run, tool, until_printed};
 
 const READ: &str =
     "console-share-consumer --topic t --timeout-ms 120000 --formatter-property print.delivery=true";
@@ -139,4 +139,26 @@ fn the_other_tools_show_a_share_group_and_its_records() {
         deleted.contains("('console-share-consumer') was successful"),
         "{deleted}"
     );
+}
+
+#[test]
+fn a_queue_waits_for_its_dead_letter_topic_and_the_doctor_says_why() {
+    let queue = Queue::of(&"job\n".repeat(150));
+    queue.tool("topics --create --topic dlq.t");
+    let settings = "errors.deadletterqueue.topic.name=dlq.t,share.partition.max.record.locks=100";
+    queue.tool(&format!("configs --alter {GROUP} --add-config {settings}"));
+    let rejecting = queue.spawn(&format!("{READ} --reject"), Stdio::null());
+    let doctor = || tool(&queue.server, "doctor").or_else(Ok);
+    until_printed(
+        doctor,
+        &["dlq.t does not have errors.deadletterqueue.group.enable=true"],
+    );
+    queue.tool(
+        "configs --alter --topic dlq.t --add-config errors.deadletterqueue.group.enable=true",
+    );
+    until_printed(
+        || tool(&queue.server, "get-offsets --topic dlq.t"),
+        &["dlq.t:0:150\n"],
+    );
+    drop(rejecting);
 }

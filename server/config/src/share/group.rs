@@ -1,7 +1,7 @@
 //! What is in effect for one share group: its own settings over the broker's.
 //!
 //! A stored number is held to the broker's bounds, which may have moved since it was set. A stored text that cannot be
-//! read counts as not set, unless the default would skip records or show aborted ones ([`readable`]).
+//! read counts as not set, unless the default would skip records ([`readable`]).
 
 use super::{ShareGroupConfig, SharePartitionConfig};
 use crate::duration::iso_duration_ms;
@@ -112,7 +112,7 @@ impl SharePartitionConfig {
             offset_reset: text(OFFSET_RESET)
                 .and_then(OffsetReset::parse)
                 .unwrap_or_default(),
-            is_read_committed: is(ISOLATION_LEVEL, "read_committed"),
+            is_read_committed: !is(ISOLATION_LEVEL, "read_uncommitted"),
             is_renew_enabled: !is(RENEW, "false"),
             dead_letter_topic: text(DEAD_LETTER_TOPIC)
                 .filter(|name| !name.is_empty())

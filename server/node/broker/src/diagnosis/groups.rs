@@ -18,12 +18,14 @@ const TIMED_OUT_KEPT_MS: u64 = 15 * 60_000;
 pub(super) async fn report(broker: &Broker, query: &Query) -> (GroupsReport, Option<Traffic>) {
     let (groups, transactions) = (Arc::clone(&broker.groups), Arc::clone(&broker.transactions));
     let (records, query) = (Arc::clone(&broker.parts.records), query.clone());
+    let stuck_letters = broker.parts.share.stuck_letters();
     let gathered = task::spawn_blocking(move || {
         let (readers, ends) = records.readers.report(&records.replicas);
         let report = GroupsReport {
             groups: groups.report(&query),
             timed_out: transactions.timed_out(TIMED_OUT_KEPT_MS, MAX_TRANSACTIONS),
             transactions: long_transactions(&transactions),
+            stuck_letters,
             readers,
             ends,
         };

@@ -1,6 +1,7 @@
 //! The rules about groups and their consumers.
 
 mod assignments;
+mod dead_letters;
 mod members;
 mod progress;
 mod reading;
@@ -48,6 +49,7 @@ pub enum GroupCause {
     UnownedPartitions,
     AssignedTwice,
     LeftBeforeReading,
+    StuckDeadLetters,
 }
 
 impl GroupCause {
@@ -76,6 +78,7 @@ impl GroupCause {
             Self::UnownedPartitions => "Subscribed partitions have no member",
             Self::AssignedTwice => "Two consumers of a group read one partition",
             Self::LeftBeforeReading => "A consumer left before it could read",
+            Self::StuckDeadLetters => "A share group waits for its dead-letter topic",
         }
     }
 
@@ -90,6 +93,7 @@ impl GroupCause {
             | Self::MixedSubscriptions
             | Self::UnownedPartitions
             | Self::LeftBeforeReading
+            | Self::StuckDeadLetters
             | Self::OffsetOutOfRange => Symptom::NoRecords,
             _ => Symptom::Rebalances,
         }
@@ -132,6 +136,7 @@ pub(crate) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
     findings.extend(reading::out_of_range(cluster));
     findings.extend(transactions::findings(cluster));
     findings.extend(refusals::findings(cluster));
+    findings.extend(dead_letters::findings(cluster));
     findings.extend(assignments::assigned_twice(cluster));
     for group in cluster.groups() {
         let lags = lag::of_group(cluster, group);

@@ -44,8 +44,6 @@ const TOPIC_SETTINGS: &[(&str, &str)] = &[
 pub struct DeadLetterError {
     /// Whether the cause passes by itself. Otherwise an operator has to act.
     pub is_transient: bool,
-    /// Whether the cause is in the first letter that is not written, so that later ones could be.
-    pub is_of_one_letter: bool,
     /// So many letters from the front are committed. Later ones may be too.
     pub written: usize,
     /// The cause, for a person.
@@ -63,7 +61,6 @@ impl DeadLetterError {
     fn lasting(message: String) -> Self {
         Self {
             is_transient: false,
-            is_of_one_letter: false,
             written: 0,
             message,
         }
@@ -172,10 +169,7 @@ impl DeadLetterWriter {
                 let cause = format!(
                     "{topic} is compacted, and the dead letter of offset {offset} has no key"
                 );
-                return Err(DeadLetterError {
-                    is_of_one_letter: letters[*written..].iter().any(|it| it.key.is_some()),
-                    ..DeadLetterError::lasting(cause)
-                });
+                return Err(DeadLetterError::lasting(cause));
             }
             let batch = first_batch(source, next, max_bytes, clock::now_ms());
             let (count, bytes) = (batch.records_count(), batch.uncompressed_size_in_bytes());

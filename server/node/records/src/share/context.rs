@@ -12,6 +12,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
 use super::settings::Settings;
+use super::stuck_letters::StuckLetterNotes;
 use crate::part::RecordsPart;
 
 pub(crate) struct Context {
@@ -19,6 +20,7 @@ pub(crate) struct Context {
     pub(super) config: Arc<DynamicConfig>,
     pub(super) persister: Arc<dyn Persister>,
     pub(super) dead_letters: DeadLetterWriter,
+    pub(super) stuck_letters: StuckLetterNotes,
     /// The zero of the clock that acquisition locks are timed by.
     pub(super) began: Instant,
     pub(super) counts: Mutex<ShareStats>,
@@ -65,6 +67,7 @@ impl Context {
             config,
             persister,
             dead_letters,
+            stuck_letters: StuckLetterNotes::default(),
             began: clock::now(),
             counts: Mutex::default(),
         }

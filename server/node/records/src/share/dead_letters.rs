@@ -65,7 +65,6 @@ pub(super) async fn attempt(
     let failed = |is_transient, message| {
         let error = DeadLetterError {
             is_transient,
-            is_of_one_letter: false,
             written: 0,
             message,
         };

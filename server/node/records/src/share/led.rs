@@ -68,8 +68,8 @@ pub(crate) struct LedPartition {
     /// The fetches that wait for `min_bytes`. They are all woken, since one that goes on waiting would not pass the
     /// turn on.
     gathering: Arc<OffsetWatch>,
-    /// Tells the dead-letter task to retry now: its records hold up the queue, or a successor is waiting.
-    pub(super) letters_are_urgent: Notify,
+    /// Tells the dead-letter task to retry now, because a successor is waiting.
+    letters_are_urgent: Notify,
     /// How many bytes the next read of the log asks for at first.
     pub(super) read_bytes: AtomicUsize,
 }

@@ -30,6 +30,7 @@ mod load;
 mod read;
 mod settings;
 mod storing;
+mod stuck_letters;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,6 +40,7 @@ use highwater_config::{Budget, DynamicConfig};
 use highwater_coordinator::share::{
     Failure, Member, Persister, Sessions, SharePartitionKey, TopicIdPartition,
 };
+use highwater_diagnosis::groups::StuckLetters;
 use highwater_host::memory::{Growth, Usage};
 use highwater_peer::share::DeadLetterWriter;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
@@ -103,6 +105,11 @@ impl SharePart {
             });
         }
         stats
+    }
+
+    /// The share partitions whose dead letters have lately failed, and have not been written since.
+    pub fn stuck_letters(&self) -> Vec<StuckLetters> {
+        self.context.stuck_letters.report()
     }
 
     /// Ends the sessions that the connection has opened.

@@ -145,11 +145,7 @@ impl LedPartition {
         let log_start_offset = self.partition.log().log_start_offset();
         let wanted = self.serve(settings, |state, _| {
             state.follow_log_start(log_start_offset, &settings.limits);
-            let wanted = state.wanted(max_records, &settings.limits);
-            if wanted.is_none() {
-                self.letters_are_urgent.notify_one();
-            }
-            wanted
+            state.wanted(max_records, &settings.limits)
         });
         Ok(wanted?.flatten())
     }

@@ -8,7 +8,7 @@ pub use history::{HeldPartitions, History, Rebalance, RebalanceCause, member_key
 pub use members::{Awaited, Commit, GroupDetails, Member, TopicPartitions};
 pub use report::{
     Fetched, GroupReport, GroupsReport, IdleMembers, OpenTransaction, Reader, Reading,
-    TimedOutTransaction, TopicEnds,
+    StuckLetters, TimedOutTransaction, TopicEnds,
 };
 use serde::{Deserialize, Serialize};
 

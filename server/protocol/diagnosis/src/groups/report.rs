@@ -15,6 +15,8 @@ pub struct GroupsReport {
     pub transactions: Vec<OpenTransaction>,
     /// The transactional ids of which the coordinator has lately aborted a transaction for its timeout.
     pub timed_out: Vec<TimedOutTransaction>,
+    /// One for each share partition that this broker leads and that waits for dead letters.
+    pub stuck_letters: Vec<StuckLetters>,
     #[serde(deserialize_with = "known_items")]
     pub readers: Vec<Reader>,
     /// The led partitions that have records, of topics that a consumer has lately begun to read.
@@ -143,8 +145,26 @@ pub struct TopicEnds {
     pub repeated_starts: Vec<(i32, i64)>,
 }
 
+/// A share group whose dead letters cannot be written.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StuckLetters {
+    pub group: String,
+    /// The topic that the group reads.
+    pub topic: String,
+    pub dead_letter_topic: String,
+    /// Why the last attempt has failed.
+    pub cause: String,
+    /// How long ago that was.
+    pub age_ms: u64,
+}
+
 impl GroupsReport {
     pub(crate) fn restrict(&mut self, viewer: &Viewer<'_>) {
+        self.stuck_letters.retain(|it| {
+            viewer.sees_all(&About::group(&it.group).and_topic(&it.topic))
+                && viewer.sees_all(&About::topic(&it.dead_letter_topic))
+        });
         self.groups
             .retain(|group| viewer.sees_all(&About::group(&group.id)));
         for group in &mut self.groups {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Acquire;
 use std::time::Duration;
 
-use highwater_coordinator::share::SharePartition;
 use highwater_peer::share::DeadLetter;
 
 use super::LedPartition;
@@ -34,8 +33,7 @@ impl LedPartition {
     /// the share partition.
     ///
     /// Such a record stays in the window until its letter is committed, and the write is retried for as long as that
-    /// takes. A letter that the group wants is given up only if the failure needs an operator and the window is full,
-    /// so that the whole queue would otherwise stand still.
+    /// takes. Once the window is full, the queue waits. Only a letter that the group does not want is given up.
     pub(super) async fn write_dead_letters(self: Arc<Self>) {
         let (group_id, topic_partition) = (&*self.key.group_id, self.partition.topic_partition());
         let (mut logged, mut failures) = (String::new(), 0u32);
@@ -56,6 +54,7 @@ impl LedPartition {
                 waiting
             });
             if waiting.is_empty() {
+                self.context.stuck_letters.clear(&self.key);
                 return;
             }
             let (done, failed) = dead_letters::attempt(
@@ -69,18 +68,11 @@ impl LedPartition {
             let (done, left) = waiting.split_at(done);
             self.archive(&settings, done);
             let (Some(error), [first, ..]) = (failed, left) else {
+                self.context.stuck_letters.clear(&self.key);
                 failures = 0;
                 continue;
             };
-            let is_full =
-                |state: &SharePartition| state.window_len() >= settings.limits.max_record_locks;
-            let is_unwanted = dead_letters::topic_for(&self.partition, &settings).is_err();
-            if is_unwanted || (!error.is_transient && self.with_state(is_full) == Some(true)) {
-                let left = if error.is_of_one_letter {
-                    &left[..1]
-                } else {
-                    left
-                };
+            if dead_letters::topic_for(&self.partition, &settings).is_err() {
                 let (first_offset, last_offset) = (first.offset, left[left.len() - 1].offset);
                 tracing::error!(
                     target: dead_letters::LOG_TARGET,
@@ -92,7 +84,17 @@ impl LedPartition {
                 continue;
             }
             failures = failures.saturating_add(1);
-            if (!error.is_transient || failures > QUIET_ATTEMPTS) && error.message != logged {
+            let is_stuck = !error.is_transient || failures > QUIET_ATTEMPTS;
+            if is_stuck {
+                let target = settings.dead_letter_topic.as_deref().unwrap_or_default();
+                (self.context.stuck_letters).note(
+                    &self.key,
+                    &topic_partition.topic,
+                    target,
+                    &error.message,
+                );
+            }
+            if is_stuck && error.message != logged {
                 tracing::warn!(
                     target: dead_letters::LOG_TARGET,
                     group_id, %topic_partition, %error, "cannot write to the dead-letter topic yet; the records wait \

@@ -348,6 +348,9 @@ fn a_listed_topic_keeps_old_records_unless_its_entry_has_a_retention() {
     for name in ["t.jsonl", "own.jsonl"] {
         std::fs::write(dir.path().join(name), r#"{"timestamp": 1000, "value": 1}"#).unwrap();
     }
+    let said = stderr(&start(dir.path(), "--topic own:retention.ms=5000 --records .").run_to_end());
+    assert!(said.contains("older than retention.ms of own,"), "{said}");
+    std::fs::write(dir.path().join("own.jsonl"), r#"{"value": 1}"#).unwrap();
     let topics = "t:3,own:retention.ms=5000,unfilled";
     let check = |server: &str| {
         let describe = |name| tool(server, &format!("topics --describe --topic {name}")).unwrap();

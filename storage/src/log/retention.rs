@@ -139,13 +139,13 @@ impl Log {
             if config.retention_ms >= 0 {
                 // The first look at a segment's age may wait for the disk, so it is taken without the writer lock.
                 for segment in self.segments.load_full().as_slice() {
-                    if segment.size() > 0 && !is_expired(segment, now_ms, config.retention_ms) {
+                    if segment.size() > 0 && !is_expired(segment, now_ms, &config) {
                         break;
                     }
                 }
                 self.fail_if_unreadable();
                 deleted += self.delete_segments(&config, now_ms, delay_ms, |segment, _| {
-                    is_expired(segment, now_ms, config.retention_ms)
+                    is_expired(segment, now_ms, &config)
                 })?;
             }
             if config.retention_bytes >= 0 {
@@ -325,11 +325,12 @@ impl Log {
 }
 
 /// Whether a segment is older than `retention.ms`. A timestamp in the future says nothing about age, and would
-/// keep the log for ever; the file's own time counts then. It counts too if damage may hide younger batches.
-fn is_expired(segment: &Segment, now_ms: i64, retention_ms: i64) -> bool {
+/// keep the log for ever; the file's own time counts then. It counts too if damage may hide younger batches, and as the
+/// arrival of the last record where [age counts from that](LogConfig::ages_from_arrival).
+fn is_expired(segment: &Segment, now_ms: i64, config: &LogConfig) -> bool {
     let newest = match segment.max_timestamp() {
         Ok(Some(max)) if (0..=now_ms).contains(&max.timestamp) => {
-            if segment.has_damage() {
+            if segment.has_damage() || config.ages_from_arrival {
                 segment.modified_ms().map(|ms| ms.max(max.timestamp))
             } else {
                 Some(max.timestamp)
@@ -341,5 +342,5 @@ fn is_expired(segment: &Segment, now_ms: i64, retention_ms: i64) -> bool {
             None
         }
     };
-    newest.is_some_and(|newest| now_ms.saturating_sub(newest) > retention_ms)
+    newest.is_some_and(|newest| now_ms.saturating_sub(newest) > config.retention_ms)
 }

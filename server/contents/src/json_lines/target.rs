@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::fmt;
 use std::ops::Range;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use highwater_host::clock::now_ms;
 
 use super::exports::Doubt;
@@ -463,8 +463,7 @@ impl Target {
         Some(saved % count)
     }
 
-    /// A starting broker only warns of an expired record. Its topics have a retention only if the user gave them one,
-    /// and it must not stop starting as a file ages.
+    /// Refuses a record that retention would delete at its next check.
     pub(super) fn timestamp(&mut self, line: u64, saved: Option<i64>) -> Result<Option<i64>> {
         let Some(saved) = saved.filter(|_| !self.ignores_timestamps) else {
             return Ok(None);
@@ -478,30 +477,23 @@ impl Target {
                 format!("timestamps are replaced, because {topic} has message.timestamp.type=LogAppendTime.")
             });
         } else if (0..self.retained_since).contains(&saved) {
-            let cause = |topic: &str| {
-                let unit = if is_in_seconds {
-                    ", read as milliseconds and not as seconds,"
-                } else {
-                    ""
-                };
-                format!(
-                    "the timestamp {saved}{unit} is older than retention.ms of {topic}, so such records can be \
-                     deleted within minutes"
-                )
+            let unit = if is_in_seconds {
+                ", read as milliseconds and not as seconds,"
+            } else {
+                ""
             };
-            ensure!(
-                self.loader != Loader::Produce,
-                Harm(format!(
-                    "Line {line}: {}. Raise it with `highwater configs --bootstrap-server HOST:PORT --alter --topic {} \
-                     --add-config retention.ms=-1`, or add --ignore timestamp to give them the current time",
-                    cause(&self.topic),
-                    self.topic
-                ))
+            let topic = &self.topic;
+            let advice = self.advice(
+                format!(
+                    "Raise it with `highwater configs --bootstrap-server HOST:PORT --alter --topic {topic} \
+                     --add-config retention.ms=-1`, or add --ignore timestamp to give them the current time"
+                ),
+                "Give the topic retention.ms=-1, or remove `timestamp` from the lines".to_owned(),
             );
-            self.warn(Warning::Timestamp, line, |topic| {
-                let advice = "Give the topic retention.ms=-1, as in --topic NAME:retention.ms=-1";
-                format!("{}. {advice}.", cause(topic))
-            });
+            bail!(Harm(format!(
+                "Line {line}: the timestamp {saved}{unit} is older than retention.ms of {topic}, so such records can \
+                 be deleted within minutes. {advice}"
+            )));
         }
         Ok(Some(saved))
     }

@@ -60,7 +60,16 @@ impl LogConfig {
                 key.apply(&mut config, &value);
             }
         }
-        Ok(config)
+        Ok(config.with_arrival_rule(|key| given.contains_key(key)))
+    }
+
+    /// Sets [`ages_from_arrival`](Self::ages_from_arrival). `is_own` says whether the topic sets a key itself.
+    fn with_arrival_rule(self, is_own: impl FnOnce(&str) -> bool) -> Self {
+        let is_default = self.retention_ms == Self::default().retention_ms;
+        Self {
+            ages_from_arrival: is_default && !is_own("retention.ms"),
+            ..self
+        }
     }
 
     /// The topic defaults that a broker's own properties give, by topic key: `log.retention.hours=1` becomes
@@ -89,6 +98,27 @@ impl LogConfig {
             )));
         }
         Ok(())
+    }
+
+    /// Whether retention or compaction could remove records under these settings that they keep under the `other` ones.
+    pub fn removes_more_than(&self, other: &Self) -> bool {
+        let limits = |config: &Self| {
+            let (deletes, compacts) = (config.cleanup_policy.delete, config.cleanup_policy.compact);
+            [
+                (deletes, config.retention_ms),
+                (deletes, config.retention_bytes),
+                (compacts, config.min_compaction_lag_ms),
+                (compacts, config.delete_retention_ms),
+            ]
+            .map(|(applies, limit)| {
+                u64::try_from(limit)
+                    .ok()
+                    .filter(|_| applies)
+                    .unwrap_or(u64::MAX)
+            })
+        };
+        let mut pairs = limits(self).into_iter().zip(limits(other));
+        pairs.any(|(own, other)| own < other)
     }
 
     /// The age from which a segment is rolled: compaction must get at records after `max.compaction.lag.ms`, and

@@ -79,7 +79,7 @@ impl LogConfig {
                 key.apply(&mut config, &value);
             }
         }
-        config
+        config.with_arrival_rule(|key| own.contains_key(key))
     }
 
     /// Judges a request that changes a topic's own settings from `before` to `after`. Only what it changes can be

@@ -56,12 +56,18 @@ macro_rules! topic_keys {
         #[derive(Debug, Clone, PartialEq)]
         pub struct LogConfig {
             $(#[doc = $doc] pub $field: $type,)*
+            /// Whether a record's age counts from the later of its timestamp and its arrival. That is so where nobody
+            /// has chosen a retention: the topic sets none, and the broker's equals the default.
+            pub ages_from_arrival: bool,
         }
 
         impl Default for LogConfig {
             /// Kafka's defaults.
             fn default() -> Self {
-                static DEFAULTS: LazyLock<LogConfig> = LazyLock::new(|| LogConfig { $($field: default($default),)* });
+                static DEFAULTS: LazyLock<LogConfig> = LazyLock::new(|| LogConfig {
+                    $($field: default($default),)*
+                    ages_from_arrival: false,
+                });
                 DEFAULTS.clone()
             }
         }

@@ -285,3 +285,47 @@ fn throttled_replicas_are_none_all_or_pairs() {
     assert!(ThrottledReplicas::All.contains(9, 9));
     assert!(!ThrottledReplicas::None.contains(0, 1));
 }
+
+fn stored(default: Option<&str>, own: &str) -> LogConfig {
+    let defaults = BTreeMap::from_iter(default.map(|it| ("retention.ms", it.to_owned())));
+    let own = own.split_whitespace().map(|it| it.split_once('=').unwrap());
+    let own = BTreeMap::from_iter(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    LogConfig::from_stored(&defaults, &own)
+}
+
+#[test]
+fn age_counts_from_the_arrival_only_where_nobody_has_chosen_a_retention() {
+    assert!(stored(None, "").ages_from_arrival);
+    assert!(stored(Some("604800000"), "retention.bytes=5").ages_from_arrival);
+    assert!(!stored(Some("1000"), "").ages_from_arrival);
+    assert!(!stored(None, "retention.ms=604800000").ages_from_arrival);
+}
+
+#[test]
+fn a_change_removes_more_if_any_limit_that_applies_is_lower() {
+    for (before, after, removes_more) in [
+        ("", "retention.ms=1000", true),
+        ("", "retention.bytes=1000", true),
+        ("", "cleanup.policy=compact", true),
+        ("retention.ms=-1", "retention.ms=9000000000", true),
+        (
+            "cleanup.policy=compact",
+            "cleanup.policy=compact,delete",
+            true,
+        ),
+        (
+            "cleanup.policy=compact",
+            "cleanup.policy=compact delete.retention.ms=1",
+            true,
+        ),
+        ("", "retention.ms=-1 segment.ms=1", false),
+        ("", "cleanup.policy= retention.ms=1", false),
+        ("", "delete.retention.ms=1", false),
+    ] {
+        assert_eq!(
+            stored(None, after).removes_more_than(&stored(None, before)),
+            removes_more,
+            "{before} -> {after}"
+        );
+    }
+}

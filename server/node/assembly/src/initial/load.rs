@@ -317,14 +317,13 @@ impl<'a> Loader<'a> {
         let has_schemas = self.has_initial_schemas;
         target.loader = json_lines::Loader::Startup { has_schemas };
         target.options = file.options.clone();
+        let log = LogConfig::from_overrides(&config.topic_defaults, own.iter().copied())?;
+        let settings = built_in.chain(defaults).chain(own);
         target.configure(
-            built_in.chain(defaults).chain(own.iter().copied()),
+            settings.filter(|(key, _)| *key != "retention.ms" || !log.ages_from_arrival),
             clock::now_ms(),
         );
-        Ok((
-            target,
-            LogConfig::from_overrides(&config.topic_defaults, own)?,
-        ))
+        Ok((target, log))
     }
 
     fn topic(&self, file: &RecordFile) -> Option<Arc<TopicImage>> {

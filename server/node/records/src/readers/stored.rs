@@ -89,6 +89,6 @@ fn content(log: &Log, offset: i64) -> Result<Content, Box<dyn std::error::Error 
             .filter(|_| timestamp >= 0),
         retention_ms: u64::try_from(config.retention_ms)
             .ok()
-            .filter(|_| config.cleanup_policy.delete),
+            .filter(|_| config.cleanup_policy.delete && !config.ages_from_arrival),
     }))
 }

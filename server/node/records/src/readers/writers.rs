@@ -110,6 +110,7 @@ impl Writer {
             let timestamp = written.timestamp.get();
             let is_expired = config.cleanup_policy.delete
                 && config.retention_ms >= 0
+                && !config.ages_from_arrival
                 && timestamp > 0
                 && written.at_ms.get().saturating_sub(timestamp) > config.retention_ms;
             let codec = u8::try_from(written.codec.get()).ok().filter(|id| *id > 0);

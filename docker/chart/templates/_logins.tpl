@@ -1,4 +1,4 @@
-{{/* With sasl.secret, the HTTP port and the schema registry get logins of their own. They are not those of Kafka's users,
+{{/* Where clients need a login, the HTTP port and the schema registry get logins of their own. They are not those of Kafka's users,
 because these ports may be plaintext although the listeners have TLS. */}}
 
 {{/* Not empty if `config` or a variable sets a key. Takes the root context and the key. */}}
@@ -15,9 +15,17 @@ because these ports may be plaintext although the listeners have TLS. */}}
 {{ include "highwater.isSet" (list . "http.password") }}{{ include "highwater.isSet" (list . "http.bearer.token.file") }}
 {{- end }}
 
+{{/* Not empty if clients need a password or a certificate. A port without a login then serves only the probes. */}}
+{{- define "highwater.clientsNeedLogin" -}}
+{{- $config := .Values.config | default dict }}
+{{- $clientAuth := get $config "listener.name.client.ssl.client.auth" | default (get $config "ssl.client.auth") }}
+{{- if or .Values.sasl.secret (and .Values.tls.secret (eq (toString $clientAuth) "required")) }}true{{ end }}
+{{- end }}
+
 {{/* The name of the Secret that the chart makes for the HTTP port, if it makes one. */}}
 {{- define "highwater.httpLogin" -}}
-{{- if and .Values.sasl.secret (not (include "highwater.hasOwnLogin" .)) }}{{ include "highwater.name" . }}-http-login{{ end }}
+{{- $isDecided := or (include "highwater.hasOwnLogin" .) (include "highwater.isSet" (list . "http.anonymous.access")) }}
+{{- if and (include "highwater.clientsNeedLogin" .) (not $isDecided) }}{{ include "highwater.name" . }}-http-login{{ end }}
 {{- end }}
 
 {{/* The same for the registry. */}}

@@ -1,5 +1,5 @@
-//! The `min.insync.replicas` of a cluster in which nobody has chosen one. It is 2, and 1 for a topic with two
-//! replicas, which would otherwise refuse writes whenever one of its brokers restarts.
+//! The `min.insync.replicas` of a cluster in which nobody has chosen one. It is 2 from the third broker on, and 1 for
+//! a topic with two replicas, which would otherwise refuse writes whenever one of its brokers restarts.
 //!
 //! Both values are stored as ordinary settings, of all brokers and of the topic, so that earlier releases and Apache
 //! Kafka apply the same minimum. A *note* beside each says that it is not a user's. Notes are settings of broker -4,
@@ -30,12 +30,13 @@ use super::lowered::{Raised, Step};
 use super::records::MetadataRecord;
 use super::topic_rules::{MIN_INSYNC_REPLICAS, ReplicationDefaults, TopicRules};
 
+const OF_SMALL_CLUSTER: &str = "1";
 const OF_CLUSTER: &str = "2";
 const OF_TWO_REPLICAS: &str = "1";
 const CLUSTER_NOTE: &str = "automatic.min.isr.cluster";
 const TOPIC_NOTE_PREFIX: &str = "automatic.min.isr.topic.";
 
-fn notes() -> ConfigResource {
+pub(super) fn notes() -> ConfigResource {
     ConfigResource::broker(BrokerId(-4))
 }
 
@@ -43,11 +44,11 @@ fn topic_note(topic: TopicId) -> String {
     format!("{TOPIC_NOTE_PREFIX}{}", topic.0)
 }
 
-fn has_note(image: &ClusterImage, note: &str) -> bool {
+pub(super) fn has_note(image: &ClusterImage, note: &str) -> bool {
     (image.configs(&notes())).is_some_and(|notes| notes.contains_key(note))
 }
 
-fn stored<'a>(image: &'a ClusterImage, resource: &ConfigResource) -> Option<&'a str> {
+pub(super) fn stored<'a>(image: &'a ClusterImage, resource: &ConfigResource) -> Option<&'a str> {
     Some(image.configs(resource)?.get(MIN_INSYNC_REPLICAS)?)
 }
 
@@ -63,12 +64,47 @@ fn noted(resource: &ConfigResource, note: &str, value: Option<&str>) -> Vec<Meta
 /// The records that give a new cluster the automatic minimum.
 pub fn of_new_cluster() -> Vec<MetadataRecord> {
     let all_brokers = ConfigResource::default_broker();
-    noted(&all_brokers, CLUSTER_NOTE, Some(OF_CLUSTER))
+    noted(&all_brokers, CLUSTER_NOTE, Some(OF_SMALL_CLUSTER))
+}
+
+/// The minimum of all brokers, if nobody has chosen it.
+fn of_cluster(image: &ClusterImage) -> Option<&str> {
+    let noted = image.configs(&notes())?.get(CLUSTER_NOTE)?;
+    stored(image, &ConfigResource::default_broker()).filter(|value| value == noted)
 }
 
 fn is_automatic(image: &ClusterImage) -> bool {
-    has_note(image, CLUSTER_NOTE)
-        && stored(image, &ConfigResource::default_broker()) == Some(OF_CLUSTER)
+    of_cluster(image) == Some(OF_CLUSTER)
+}
+
+/// The records that are due once the cluster has three brokers. The topics with two replicas keep the minimum that
+/// they have had.
+pub(super) fn for_third_broker(image: &ClusterImage) -> Vec<MetadataRecord> {
+    if of_cluster(image) != Some(OF_SMALL_CLUSTER) {
+        return Vec::new();
+    }
+    let mut records = Vec::new();
+    for topic in image.topics() {
+        let resource = ConfigResource::topic(Arc::clone(&topic.name));
+        if stored(image, &resource).is_none()
+            && has_two_replicas(image, topic, &ReplicationDefaults::default())
+        {
+            records.extend(noted(
+                &resource,
+                &topic_note(topic.id),
+                Some(OF_TWO_REPLICAS),
+            ));
+        }
+    }
+    let all_brokers = ConfigResource::default_broker();
+    records.extend(noted(&all_brokers, CLUSTER_NOTE, Some(OF_CLUSTER)));
+    records
+}
+
+/// Whether the `min.insync.replicas` that `topic` has stored is the automatic one, and not a user's.
+pub fn is_of_rule(image: &ClusterImage, topic: &TopicImage) -> bool {
+    let resource = ConfigResource::topic(Arc::clone(&topic.name));
+    has_note(image, &topic_note(topic.id)) && stored(image, &resource) == Some(OF_TWO_REPLICAS)
 }
 
 /// The records that go with those of the `created` topic, so that it has its minimum from the first write on. The
@@ -126,6 +162,9 @@ pub fn next_step(image: &ClusterImage, defaults: &ReplicationDefaults) -> Option
             }),
         }
     });
+    if !is_automatic {
+        return removal;
+    }
     removal.or_else(|| {
         let mut topics = image.topics();
         let due = topics.find(|topic| {

@@ -8,6 +8,7 @@ use super::image::{ClusterImage, ConfigMap, ConfigResource, ResourceType};
 use super::lowered::keep_min_isr;
 use super::observers::become_observers;
 use super::records::{ClearElrRecord, ConfigRecord, MetadataRecord, PartitionChangeRecord};
+use super::statements::leave_to_operator;
 use super::topic_rules::{MIN_INSYNC_REPLICAS, OBSERVER_REPLICAS, parse_observers};
 
 const MAX_CONFIG_VALUE_LENGTH: usize = i16::MAX as usize;
@@ -180,6 +181,7 @@ fn validated_records(
         }
         if key == MIN_INSYNC_REPLICAS {
             records.extend(leave_to_user(image, resource));
+            records.extend(leave_to_operator(image, resource));
         }
         // A broker reloads what a record names, so it gets one even for the value that it has (KAFKA-14136).
         if previous.get(&key) == value.as_ref() && resource.resource_type != ResourceType::Broker {

@@ -1,7 +1,10 @@
 //! The life of a delegation token (KIP-48): creation, renewal, expiry and removal as records.
 
+use std::collections::BTreeSet;
+
 use super::image::ClusterImage;
 use super::records::{DelegationTokenRecord, MetadataRecord, RemoveDelegationTokenRecord};
+use super::scram::ScramMechanism;
 
 /// How long tokens live, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -132,6 +135,31 @@ pub fn sweep_tokens(image: &ClusterImage, limit: usize, now_ms: i64) -> Vec<Meta
         .filter(|token| token.check_alive(now_ms).is_err());
     expired
         .take(limit)
+        .map(DelegationTokenRecord::removal)
+        .collect()
+}
+
+/// The records that remove the tokens of each user whose last SCRAM credential `records` delete. A user knows the
+/// secret of a token that it has requested for another owner, so that one goes too.
+pub fn tokens_of_deleted_users(
+    image: &ClusterImage,
+    records: &[MetadataRecord],
+) -> Vec<MetadataRecord> {
+    let deleted = BTreeSet::from_iter(records.iter().filter_map(|record| {
+        let MetadataRecord::RemoveUserScramCredential(removed) = record else {
+            return None;
+        };
+        let mut others =
+            (ScramMechanism::ALL.into_iter()).filter(|it| it.code() != removed.mechanism);
+        let is_last = others.all(|other| image.scram_credential(&removed.name, other).is_none());
+        is_last.then(|| format!("User:{}", removed.name))
+    }));
+    if deleted.is_empty() {
+        return Vec::new();
+    }
+    let tokens = image.delegation_tokens();
+    tokens
+        .filter(|token| deleted.contains(&token.owner) || deleted.contains(&token.requester))
         .map(DelegationTokenRecord::removal)
         .collect()
 }

@@ -13,6 +13,7 @@ use super::records::{
     BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord, UNFENCE,
 };
 use super::registration::{BrokerRegistrationRequest, check_registration, registration_record};
+use super::statements::on_registration;
 use super::topic_rules::{ReplicationDefaults, TopicRules};
 
 /// The records that register the only broker, unfence it and elect it where a partition has no
@@ -41,11 +42,13 @@ pub fn register_lone_broker(
         cordoned_log_dirs: None,
         ..directories_take_replicas.clone()
     };
+    let stated = on_registration(image, id, &request.features);
     let mut records = vec![
         registration_record(request, epoch, None).into(),
         unfenced.into(),
         directories_take_replicas.into(),
     ];
+    records.extend(stated);
     let last_offset = image.offset() + records.len() as i64;
     let (image, _) = image
         .apply(&records, last_offset, image.epoch())

@@ -32,6 +32,7 @@ use super::records::{
     Endpoint, FeatureRange, MetadataRecord, RegisterBrokerRecord, RegisterControllerRecord,
     UnregisterControllerRecord,
 };
+use super::statements::on_registration;
 use super::topic_rules::ReplicationDefaults;
 
 /// Directory ids below this have meanings of their own (KIP-858).
@@ -111,6 +112,7 @@ pub fn register_broker(
     if same_run.is_none() {
         let context = ElectionContext::new(image, defaults, liveness);
         records = end_of_previous_run(context, &request);
+        records.extend(on_registration(image, id, &request.features));
     }
     let new_epoch = BrokerEpoch(image.offset() + 1 + records.len() as i64);
     let epoch = same_run.map_or(new_epoch, |broker| broker.epoch);

@@ -114,7 +114,7 @@ macro_rules! broker_config {
                     http_listeners: http_addresses(layers, HTTP_LISTENERS)?,
                     topic_defaults: topic_defaults(layers, &mut objections)?,
                     $($($field: layers.get($key)?,)?)*
-                    http_security: HttpSecurityConfig::from_layers(layers, security.has_tls())?,
+                    http_security: HttpSecurityConfig::from_layers(layers, security.has_tls(), security.clients_need_login(&listeners))?,
                     security,
                     listener_limits: listener_limits(layers, &listeners),
                     quorum,

@@ -12,6 +12,7 @@ use crate::cordon::{self, CORDONED_LOG_DIRS};
 use crate::description::{BrokerConfigEntry, ConfigSource, ConfigSynonym, describe_key, synonyms};
 use crate::error::ConfigError;
 use crate::group_settings::{BrokerSettings, GroupKey};
+use crate::kept::{self, Remembered};
 use crate::key::{Support, UpdateMode};
 use crate::keys;
 use crate::layers::{Entries, Layers};
@@ -40,6 +41,8 @@ pub struct DynamicConfig {
     base: StaticConfig,
     /// What `base` gives by itself.
     started: Arc<BrokerConfig>,
+    /// The values from earlier starts that stand in for what `base` leaves out.
+    remembered: ArcSwap<Entries>,
     snapshot: ArcSwap<Snapshot>,
 }
 
@@ -77,6 +80,7 @@ impl DynamicConfig {
         Ok(DynamicConfig {
             base,
             started,
+            remembered: ArcSwap::default(),
             snapshot,
         })
     }
@@ -98,6 +102,30 @@ impl DynamicConfig {
     /// Whether the file, the environment or the command line sets `key`.
     pub fn is_set_at_start(&self, key: &str) -> bool {
         self.base.entries().contains_key(key)
+    }
+
+    /// The settings of this start that decide what is kept, each with its value if that is to be remembered.
+    pub fn written_data_settings(&self) -> Vec<(&'static str, Option<String>)> {
+        kept::written(self.base.entries(), &self.started)
+    }
+
+    /// Takes all values that the metadata remembers. They count from the next [`apply`](Self::apply) on.
+    pub fn remember<'a>(&self, values: impl IntoIterator<Item = Remembered<'a>>) {
+        let left_out = kept::left_out(self.base.entries(), &Vec::from_iter(values));
+        self.remembered.store(Arc::new(left_out));
+    }
+
+    /// The remembered values that stand in for settings which this start leaves out.
+    pub fn remembered(&self) -> Arc<BTreeMap<String, String>> {
+        self.remembered.load_full()
+    }
+
+    /// Refuses an unknown key of this start that asks to keep more than is in force now.
+    ///
+    /// # Errors
+    /// With the right spelling.
+    pub fn check_dead_keys(&self) -> Result<(), ConfigError> {
+        kept::check_dead_keys(self.base.entries(), &self.current())
     }
 
     /// Puts other overrides into effect: those of all brokers and those of this one, each as a whole.
@@ -210,14 +238,15 @@ impl DynamicConfig {
         usable
     }
 
-    fn layers<'a>(&'a self, overrides: &'a Overrides) -> Layers<'a> {
-        let base = self.base.entries();
-        Layers(vec![&overrides.this_broker, &overrides.all_brokers, base])
-    }
-
     /// `stored` is all that the metadata has for this broker, whether it is among the `overrides` or not.
     fn build(&self, overrides: &Overrides, stored: &Entries) -> Result<Built, ConfigError> {
-        let layers = self.layers(overrides);
+        let remembered = self.remembered();
+        let layers = Layers(vec![
+            &overrides.this_broker,
+            &overrides.all_brokers,
+            self.base.entries(),
+            &remembered,
+        ]);
         let (config, objections) = BrokerConfig::read(&layers)?;
         let current = self.current();
         let config = BrokerConfig {
@@ -372,7 +401,8 @@ impl DynamicConfig {
         names.extend(self.base.entries().keys().map(String::as_str));
         names.extend(all_brokers.keys().map(String::as_str));
         names.extend(this_broker.keys().map(String::as_str));
-        let sources = self.sources(&all_brokers, &this_broker);
+        let remembered = self.remembered();
+        let sources = self.sources(&all_brokers, &this_broker, &remembered);
         let node_id = self.current().node_id;
         names
             .into_iter()
@@ -410,7 +440,10 @@ impl DynamicConfig {
             .map(|key| key.synonyms.iter().map(|synonym| synonym.name).collect())
             .unwrap_or_default();
         let [this_broker, all_brokers] = self.in_effect(all_brokers, this_broker);
-        synonyms(&names, &self.sources(&all_brokers, &this_broker))
+        synonyms(
+            &names,
+            &self.sources(&all_brokers, &this_broker, &self.remembered()),
+        )
     }
 
     /// As [`topic_synonyms`](Self::topic_synonyms), for a key of groups.
@@ -421,7 +454,8 @@ impl DynamicConfig {
         this_broker: &BTreeMap<String, String>,
     ) -> Vec<ConfigSynonym> {
         let [this_broker, all_brokers] = self.in_effect(all_brokers, this_broker);
-        let sources = self.sources(&all_brokers, &this_broker);
+        let remembered = self.remembered();
+        let sources = self.sources(&all_brokers, &this_broker, &remembered);
         if group_key != streams::group::ASSIGNOR {
             return synonyms(&[&format!("group.{group_key}")], &sources);
         }
@@ -458,11 +492,13 @@ impl DynamicConfig {
         &'a self,
         all_brokers: &'a Entries,
         this_broker: &'a Entries,
-    ) -> [(ConfigSource, &'a Entries); 3] {
+        remembered: &'a Entries,
+    ) -> [(ConfigSource, &'a Entries); 4] {
         [
             (ConfigSource::DynamicBroker, this_broker),
             (ConfigSource::DynamicDefaultBroker, all_brokers),
             (ConfigSource::StaticBroker, self.base.entries()),
+            (ConfigSource::StaticBroker, remembered),
         ]
     }
 }

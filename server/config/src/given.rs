@@ -11,8 +11,8 @@ use crate::error::ConfigError;
 use crate::java_options::java_defaults;
 use crate::keys;
 use crate::properties::read_properties_file;
-use crate::property::{Property, drop_overridden};
-use crate::protection::is_unresolved_secret;
+use crate::property::{NOT_EXPANDED, Property, drop_overridden, has_variable};
+use crate::protection::opens_a_login;
 use crate::providers::{Variables, resolve_references};
 use crate::stray_keys::{LooseLines, loose_lines};
 use crate::text::{Place, TextError};
@@ -150,15 +150,23 @@ impl Given {
         &self.1
     }
 
-    /// The refusals of secrets in which the text of a reference would be the password.
-    pub(crate) fn unresolved_secrets(&self) -> impl Iterator<Item = String> {
+    /// The refusals of secrets and data directories in which a variable or a reference was not replaced.
+    pub(crate) fn unexpanded(&self) -> impl Iterator<Item = String> {
         self.0.iter().filter_map(|property| {
-            let reason = property.unresolved.as_ref()?;
+            let is_dir = ["log.dirs", "log.dir", "metadata.log.dir"].contains(&&*property.key);
+            let used_as = if is_dir && (property.is_unexpanded() || has_variable(&property.written)) {
+                "directory"
+            } else if opens_a_login(&property.key) && property.is_unexpanded() {
+                "secret"
+            } else {
+                return None;
+            };
+            let reason = property.unresolved.as_deref().unwrap_or(NOT_EXPANDED);
             let place = property.place.as_ref().map(|place| format!("{place}: "));
-            is_unresolved_secret(&property.key, property.value()).then(|| {
-                let (place, key) = (place.unwrap_or_default(), &property.key);
-                format!("{place}{key}: {reason}; the literal text of the unresolved reference would be used as the secret")
-            })
+            let (place, key) = (place.unwrap_or_default(), &property.key);
+            Some(format!(
+                "{place}{key}: {reason}; the literal text of the unresolved reference would be used as the {used_as}"
+            ))
         })
     }
 

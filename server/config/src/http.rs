@@ -13,6 +13,8 @@ use crate::security::SecuritySettings;
 pub const HTTP_LISTENERS: &str = "http.listeners";
 /// The setting in which `--sasl` hands its users to the HTTP ports.
 pub const HTTP_SASL_USERS: &str = "http.sasl.users";
+/// The setting that opens a port without a login beside listeners that need one.
+pub const HTTP_ANONYMOUS_ACCESS: &str = "http.anonymous.access";
 const HTTPS: &str = "https://";
 const USERNAME: &str = "http.username";
 const PASSWORD: &str = "http.password";
@@ -88,6 +90,37 @@ impl HttpLogin {
     }
 }
 
+/// What a port without a login serves.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Anonymous {
+    /// Everything, since clients need no login either.
+    #[default]
+    AsListeners,
+    /// Everything, because `http.anonymous.access` says so.
+    Everything,
+    /// The probes and `/metrics`.
+    Metrics,
+    /// Only the probes.
+    Probes,
+}
+
+impl Anonymous {
+    /// Of the HTTP port and of the schema registry.
+    fn from_layers(
+        layers: &Layers<'_>,
+        clients_need_login: bool,
+    ) -> Result<[Self; 2], ConfigError> {
+        let opened = layers.get::<Vec<String>>(HTTP_ANONYMOUS_ACCESS)?;
+        let is_opened = |name: &str| opened.iter().any(|it| it == name);
+        Ok(["console", "registry"].map(|port| match port {
+            _ if !clients_need_login => Self::AsListeners,
+            _ if is_opened(port) => Self::Everything,
+            "console" if is_opened("metrics") => Self::Metrics,
+            _ => Self::Probes,
+        }))
+    }
+}
+
 /// TLS and login of the HTTP port or the schema registry.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct HttpSecurityConfig {
@@ -98,6 +131,10 @@ pub struct HttpSecurityConfig {
     /// Whether the key store is that of `http.ssl.*`.
     pub has_own_key_store: bool,
     pub login: HttpLogin,
+    /// What the port serves if it has no login.
+    pub anonymous: Anonymous,
+    /// The same for the schema registry.
+    pub anonymous_registry: Anonymous,
 }
 
 impl fmt::Debug for HttpSecurityConfig {
@@ -111,6 +148,12 @@ impl fmt::Debug for HttpSecurityConfig {
 impl HttpSecurityConfig {
     pub fn needs_login(&self) -> bool {
         self.login != HttpLogin::Anybody
+    }
+
+    /// What the port serves at most, if that is not everything because it lacks a login.
+    pub fn withholds(&self) -> Option<Anonymous> {
+        let is_limited = matches!(self.anonymous, Anonymous::Metrics | Anonymous::Probes);
+        (is_limited && !self.needs_login()).then_some(self.anonymous)
     }
 
     /// Whether the address at this place serves only the probes, because its login would send a password of `--sasl`
@@ -127,7 +170,11 @@ impl HttpSecurityConfig {
     }
 
     /// `has_tls` says whether a listener of the node has.
-    pub(crate) fn from_layers(layers: &Layers<'_>, has_tls: bool) -> Result<Self, ConfigError> {
+    pub(crate) fn from_layers(
+        layers: &Layers<'_>,
+        has_tls: bool,
+        clients_need_login: bool,
+    ) -> Result<Self, ConfigError> {
         let given = |key: &str| {
             layers
                 .text(key)
@@ -158,7 +205,10 @@ impl HttpSecurityConfig {
             ["ssl.enabled.protocols", "ssl.cipher.suites"].contains(&name)
         }));
 
+        let [anonymous, anonymous_registry] = Anonymous::from_layers(layers, clients_need_login)?;
         Ok(Self {
+            anonymous,
+            anonymous_registry,
             https: https_places(layers, HTTP_LISTENERS)?,
             tls: SecuritySettings(tls),
             has_own_key_store,
@@ -245,7 +295,7 @@ mod tests {
         let given: Entries = given
             .map(|(key, value)| (key.into(), value.into()))
             .collect();
-        HttpSecurityConfig::from_layers(&Layers(vec![&given]), true)
+        HttpSecurityConfig::from_layers(&Layers(vec![&given]), true, false)
     }
 
     #[test]

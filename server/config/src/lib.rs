@@ -5,7 +5,8 @@
 //! `highwater config-docs` prints. [`settings`] has the plain values that each part of a node takes.
 //!
 //! A value comes from, strongest first: the configuration of this one broker changed at run time, the one of all
-//! brokers, `--override`, the environment (`KAFKA_…`), the properties file, in a container what suits one, the default.
+//! brokers, `--override`, the environment (`KAFKA_…`), the properties file, in a container what suits one, what
+//! is [`Remembered`] from earlier starts, the default.
 
 mod authorizer;
 mod bitnami_variables;
@@ -27,6 +28,7 @@ mod http;
 mod initial_data;
 mod initial_topics;
 mod java_options;
+mod kept;
 mod key;
 pub mod keys;
 mod layers;
@@ -61,7 +63,7 @@ pub use bitnami_variables::is_yes;
 pub use broker_config::BrokerConfig;
 pub use console::ConsoleAccess;
 pub use container::container_file;
-pub use container::data_dir::unused_volume_warnings;
+pub use container::data_dir::{VolumeLink, unused_volume_warnings, volume_links};
 pub use container::other_container_file;
 pub use cordon::{CORDONED_LOG_DIRS, only_uncordons};
 pub use description::{BrokerConfigEntry, ConfigSource, ConfigSynonym};
@@ -74,10 +76,14 @@ pub use error::ConfigError;
 pub use given::{Origin, Sources};
 pub use group_settings::{GROUP_KEYS, GroupKey};
 pub use group_settings::{group_keys, validate_group};
-pub use http::{HTTP_LISTENERS, HTTP_SASL_USERS, HttpAddress, HttpLogin, HttpSecurityConfig};
+pub use http::{
+    Anonymous, HTTP_ANONYMOUS_ACCESS, HTTP_LISTENERS, HTTP_SASL_USERS, HttpAddress, HttpLogin,
+    HttpSecurityConfig,
+};
 pub use initial_data::{INITIAL_RECORDS, INITIAL_SCHEMAS, InitialRecords};
 pub use initial_topics::InitialTopic;
 pub use java_options::{check_java_options, java_defaults};
+pub use kept::Remembered;
 pub use key::{Allowed, ConfigKey, Support, UpdateMode};
 pub use listeners::{ListenerConfig, SecurityProtocol};
 pub use memory_defaults::Budget;

@@ -2,7 +2,11 @@
 
 use std::collections::HashSet;
 
+use highwater_host::text::placeholders;
+
 use crate::text::Place;
+
+pub(crate) const NOT_EXPANDED: &str = "variables such as ${VAR} are not expanded: write the value, or ${env:VAR} with config.providers";
 
 /// An entry of a properties file, the environment or the command line.
 #[derive(Clone, PartialEq, Eq)]
@@ -63,11 +67,16 @@ impl Property {
         } else if let Some(reason) = &self.unresolved {
             reason
         } else if has_variable(value) {
-            "variables such as ${VAR} are not expanded: write the value, or ${env:VAR} with config.providers"
+            NOT_EXPANDED
         } else {
             return None;
         };
         Some(mistake.to_owned())
+    }
+
+    /// Whether the value still has a `${…}` that was written in it.
+    pub(crate) fn is_unexpanded(&self) -> bool {
+        placeholders(&self.written).any(|placeholder| self.value().contains(placeholder))
     }
 
     /// The [mistake](Self::mistake) with file, line and key.
@@ -132,7 +141,7 @@ fn is_quoted(value: &str) -> bool {
 }
 
 /// `${VAR}`, `${VAR:-default}`, `$(command)` or `$VAR`, but no reference to a provider and no nested Java class.
-fn has_variable(value: &str) -> bool {
+pub(crate) fn has_variable(value: &str) -> bool {
     value.match_indices('$').any(|(index, _)| {
         let (before, after) = (&value[..index], &value[index + 1..]);
         match after

@@ -7,18 +7,18 @@ mod jaas_names;
 
 use std::path::Path;
 
+use highwater_host::text::has_placeholder;
 use highwater_security::sasl::Mechanism;
 use strsim::levenshtein;
 
 use crate::broker_config::BrokerConfig;
 use crate::environment::environment_properties;
 use crate::error::{ConfigError, Findings};
-use crate::http::HttpLogin;
+use crate::http::{HTTP_ANONYMOUS_ACCESS, HTTP_SASL_USERS, HttpLogin};
 use crate::keys;
 use crate::layers::Entries;
 use crate::listeners::{ListenerConfig, SecurityProtocol};
 use crate::properties::read_properties_file;
-use crate::providers::has_reference;
 use crate::schema_registry::PASSWORD as REGISTRY_PASSWORD;
 use crate::security::{CLIENT_AUTH, JAAS_CONFIG, JWKS, MECHANISMS};
 use crate::stray_keys::listener_names;
@@ -48,16 +48,21 @@ const DEMANDS: [&str; 15] = [
     "http.bearer.token.file",
 ];
 
-/// Whether a value is a secret by which others get in, with a reference that no config provider has replaced.
-pub(crate) fn is_unresolved_secret(name: &str, value: &str) -> bool {
+/// Whether a key has a secret by which others get in.
+pub(crate) fn opens_a_login(name: &str) -> bool {
     let secrets = [
         JAAS_CONFIG,
         "delegation.token.secret.key",
         HTTP_PASSWORD,
+        HTTP_SASL_USERS,
         REGISTRY_PASSWORD,
     ];
     keys::find_with_any_prefix(name).is_some_and(|key| secrets.contains(&key.name))
-        && has_reference(value)
+}
+
+/// Whether a value is such a secret, with a `${…}` that nothing has replaced.
+pub(crate) fn is_unresolved_secret(name: &str, value: &str) -> bool {
+    opens_a_login(name) && has_placeholder(value)
 }
 
 /// Judges the variables of demands that are empty, which is how Compose passes a value that is missing.
@@ -121,6 +126,7 @@ impl Protection<'_> {
         self.judge_client_auth(findings);
         findings.refusals.extend(self.unsigned_tokens());
         self.judge_jaas_names(findings);
+        self.judge_anonymous_access(findings);
         if self.config.authorizer.is_none() {
             let value = |key: &str| self.entries.get(key).map(|value| value.trim());
             let key = "allow.everyone.if.no.acl.found";
@@ -137,6 +143,30 @@ impl Protection<'_> {
                 "{MECHANISMS} has no effect: no listener is SASL_PLAINTEXT or SASL_SSL, so no client has to \
                  authenticate with SASL"
             ));
+        }
+    }
+
+    /// A port's own login outranks what the setting opens.
+    fn judge_anonymous_access(&self, findings: &mut Findings) {
+        let opened = self.entries.get(HTTP_ANONYMOUS_ACCESS);
+        for name in opened
+            .iter()
+            .flat_map(|list| list.split(','))
+            .map(str::trim)
+        {
+            let needs_login = match name {
+                "registry" => self
+                    .config
+                    .schema_registry
+                    .security(self.config)
+                    .needs_login(),
+                _ => !name.is_empty() && self.config.http_security.needs_login(),
+            };
+            if needs_login {
+                (findings.warnings).push(format!(
+                    "{HTTP_ANONYMOUS_ACCESS}={name} has no effect: that port has a login"
+                ));
+            }
         }
     }
 

@@ -210,16 +210,6 @@ fn resolve(
     Ok(())
 }
 
-/// Whether `text` has a reference to a provider. `${NAME}` and `${NAME:-default}` are none.
-pub(crate) fn has_reference(text: &str) -> bool {
-    let mut references = text.split_inclusive('}').filter_map(reference_at_end);
-    references.any(|(_, name, rest)| {
-        name.chars()
-            .all(|it| it.is_ascii_alphanumeric() || "._-".contains(it))
-            && !rest.starts_with('-')
-    })
-}
-
 /// Takes `before${name:rest}` apart.
 fn reference_at_end(text: &str) -> Option<(&str, &str, &str)> {
     let (before, reference) = text.strip_suffix('}')?.split_once("${")?;

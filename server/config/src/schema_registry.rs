@@ -15,7 +15,7 @@ pub const REGISTRY_LISTENERS: &str = "schema.registry.listeners";
 const PRINCIPAL: &str = "schema.registry.principal";
 const USERNAME: &str = "schema.registry.username";
 pub(crate) const PASSWORD: &str = "schema.registry.password";
-const LEVEL: &str = "schema.registry.compatibility.level";
+pub(crate) const LEVEL: &str = "schema.registry.compatibility.level";
 const MAX_BYTES: &str = "schema.registry.max.bytes";
 
 /// The values of `schema.registry.*`.
@@ -87,6 +87,7 @@ impl SchemaRegistryConfig {
         HttpSecurityConfig {
             https: self.https.clone(),
             login,
+            anonymous: http.anonymous_registry,
             ..http.clone()
         }
     }

@@ -143,6 +143,24 @@ impl SecurityConfig {
         })
     }
 
+    /// Whether every listener for clients needs a login. Beside others, the inter-broker listener is not for clients,
+    /// unless it has Kafka's default name. A node that is only a controller has just the controllers' listeners.
+    pub(crate) fn clients_need_login(&self, listeners: &Listeners) -> bool {
+        let is_for_clients = |name: &str| {
+            name != listeners.inter_broker_name
+                || name == "PLAINTEXT"
+                || listeners.broker.len() == 1
+        };
+        let served = if listeners.broker.is_empty() {
+            &listeners.controller
+        } else {
+            &listeners.broker
+        };
+        served
+            .iter()
+            .all(|it| self.needs_login(&it.name) || !is_for_clients(&it.name))
+    }
+
     pub(crate) fn has_tls(&self) -> bool {
         self.listeners.values().any(|it| it.protocol.has_tls())
     }

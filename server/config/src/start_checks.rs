@@ -18,7 +18,7 @@ impl StaticConfig {
     /// # Errors
     /// Names each restriction that is asked for and would have no effect.
     pub fn check_protection(&self, config: &BrokerConfig) -> Result<Vec<String>, ConfigError> {
-        let mut findings = self.of_image.findings.clone();
+        let mut findings = self.of_variables.clone();
         let protection = Protection {
             entries: self.entries(),
             config,
@@ -27,7 +27,7 @@ impl StaticConfig {
         config.judge_console(&mut findings);
         config.schema_registry.judge(config, &mut findings);
         self.judge_memory(config, &mut findings);
-        findings.refusals.extend(self.given.unresolved_secrets());
+        findings.refusals.extend(self.given.unexpanded());
         findings
             .refusals
             .extend(self.check_java_options(config).err());

@@ -5,17 +5,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use highwater_host::java::SystemProperties;
-use highwater_security::sasl::Mechanism;
 
 use crate::container::{bitnami, in_container};
-use crate::error::ConfigError;
+use crate::error::{ConfigError, Findings};
 use crate::given::{Given, Origin, Sources};
 use crate::initial_topics::InitialTopics;
 use crate::key::Support;
 use crate::keys;
 use crate::property::Property;
 use crate::protection::judge_empty_variables;
-use crate::secret::Secret;
 
 /// The entries that are fixed until the next start.
 #[derive(Clone, Default)]
@@ -23,8 +21,8 @@ pub struct StaticConfig {
     entries: BTreeMap<String, String>,
     /// Where and how the entries were written, for messages.
     pub(crate) given: Given,
-    /// What the variables of Bitnami's image have added and found.
-    pub(crate) of_image: bitnami::Outcome,
+    /// What is wrong with the variables of other images.
+    pub(crate) of_variables: Findings,
     pub(crate) initial_topics: InitialTopics,
 }
 
@@ -72,11 +70,6 @@ impl StaticConfig {
             std::env::var(name).ok()
         })?;
         Self::checked(given.entries(), given)
-    }
-
-    /// The SCRAM users that the variables give a new cluster: mechanism, name and password.
-    pub fn initial_users(&self) -> &[(Mechanism, String, Secret)] {
-        &self.of_image.users
     }
 
     /// Checks `entries`. `given` tells where they were written.
@@ -153,11 +146,11 @@ impl Sources {
             Origin::Process => given.entries(),
         };
         let (environment, file) = (&self.environment, self.file.as_deref());
-        let mut of_image = bitnami::apply(&mut entries, environment, file)?;
-        judge_empty_variables(environment, file, &entries, &mut of_image.findings)?;
-        crate::schema_registry::variables::apply(&mut entries, environment, &mut of_image.findings);
+        let mut of_variables = bitnami::apply(&mut entries, environment, file)?;
+        judge_empty_variables(environment, file, &entries, &mut of_variables)?;
+        crate::schema_registry::variables::apply(&mut entries, environment, &mut of_variables);
         Ok(StaticConfig {
-            of_image,
+            of_variables,
             ..StaticConfig::checked(entries, given)?
         })
     }

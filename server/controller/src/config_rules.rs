@@ -9,7 +9,8 @@ use highwater_config::{BrokerConfig, ConfigType, DynamicConfig, group_keys, keys
 use highwater_replication::cluster::configs::ConfigRules;
 use highwater_replication::cluster::create_topics::TopicDefaults;
 use highwater_replication::cluster::{
-    ClusterError, ConfigMap, ConfigResource, ReplicationDefaults, ResourceType, topic_name,
+    ClusterError, ClusterImage, ConfigMap, ConfigResource, ReplicationDefaults, ResourceType,
+    automatic_factor, topic_name,
 };
 use highwater_storage::LogConfig;
 use highwater_storage::log_config::{ConfigType as TopicConfigType, topic_config_key};
@@ -25,10 +26,16 @@ pub fn replication_defaults(config: &BrokerConfig) -> ReplicationDefaults {
 }
 
 /// `num.partitions` and `default.replication.factor`, for a topic whose creator gives neither.
-pub fn topic_defaults(config: &BrokerConfig) -> TopicDefaults {
+pub fn topic_defaults(config: &DynamicConfig, image: &ClusterImage) -> TopicDefaults {
+    let current = config.current();
+    let replication_factor = if config.is_set_at_start("default.replication.factor") {
+        i16::try_from(current.default_replication_factor).unwrap_or(i16::MAX)
+    } else {
+        automatic_factor::replication_factor(image)
+    };
     TopicDefaults {
-        num_partitions: config.num_partitions,
-        replication_factor: i16::try_from(config.default_replication_factor).unwrap_or(i16::MAX),
+        num_partitions: current.num_partitions,
+        replication_factor,
     }
 }
 

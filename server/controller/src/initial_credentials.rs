@@ -9,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use bytes::Bytes;
 use highwater_host::fs;
+use highwater_host::text::has_placeholder;
 use highwater_replication::cluster::image::METADATA_VERSION_FEATURE;
 use highwater_replication::cluster::records::{SecretBytes, UserScramCredentialRecord};
 use highwater_replication::cluster::scram::{ITERATIONS, ScramMechanism};
@@ -191,6 +192,9 @@ fn parse(argument: &str) -> Result<UserScramCredentialRecord, String> {
         salt,
     ) {
         (Some(""), ..) => return Err("The 'password' of add-scram must not be empty".to_owned()),
+        (Some(password), ..) if has_placeholder(password) => {
+            return Err("The 'password' of add-scram has a ${…} that nothing has replaced: write the password itself".to_owned());
+        }
         (Some(password), _, salt) => ScramCredential::from_password(
             algorithm,
             password,

@@ -72,7 +72,6 @@ mod simulated_time;
 mod tests;
 
 pub use background::ControllerBackground;
-pub use bootstrap::InitialMinIsr;
 pub use broker_sessions::BrokerSessions;
 pub use config_rules::{ServerConfigRules, replication_defaults, topic_defaults};
 pub use counters::QuorumCounters;

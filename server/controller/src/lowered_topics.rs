@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use highwater_config::DynamicConfig;
 use highwater_replication::cluster::lowered::{Raised, Step, Wanted, next_step, settings_prefix};
-use highwater_replication::cluster::{ClusterImage, automatic_min_isr};
+use highwater_replication::cluster::{ClusterImage, automatic_factor, automatic_min_isr};
 use tokio::time::sleep;
 
 use crate::config_rules::replication_defaults;
@@ -72,13 +72,18 @@ fn due_step(image: &ClusterImage, config: &DynamicConfig) -> Option<Step> {
     let defaults = replication_defaults(&config.current());
     automatic_min_isr::next_step(image, &defaults).or_else(|| {
         next_step(image, &defaults, &|topic, wanted| {
-            within_settings(config, topic, wanted)
+            within_settings(config, image, topic, wanted)
         })
     })
 }
 
 /// Limits what is `wanted` for an internal topic to this node's settings.
-fn within_settings(config: &DynamicConfig, topic: &str, wanted: Wanted) -> Wanted {
+fn within_settings(
+    config: &DynamicConfig,
+    image: &ClusterImage,
+    topic: &str,
+    wanted: Wanted,
+) -> Wanted {
     let Some(prefix) = settings_prefix(topic) else {
         return wanted;
     };
@@ -90,7 +95,7 @@ fn within_settings(config: &DynamicConfig, topic: &str, wanted: Wanted) -> Wante
     let is_broker = config.current().quorum.roles.broker;
     let limit = match (wanted.is_set, factor) {
         (true, _) => factor.filter(|_| is_broker),
-        (false, None) => Some(default_factor.unwrap_or(1)),
+        (false, None) => Some(default_factor.unwrap_or(automatic_factor::full_factor(image))),
         // The topic was created under other settings, so today's default tells nothing about that time.
         (false, Some(_)) => Some(1),
     };

@@ -17,7 +17,6 @@ use super::initial_features::InitialFeatures;
 use super::publishing::Publishing;
 use super::quorum::{Events, Quorum, QuorumEvent, QuorumSettings};
 use super::writer::{Activation, Writer, WriterState};
-use crate::bootstrap::InitialMinIsr;
 use crate::error::ControllerError;
 use crate::metadata::{MetadataPublisher, MetadataReplica, MetadataSubscriber};
 use crate::quorum_view::QuorumView;
@@ -31,8 +30,8 @@ const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct ControllerSettings {
     /// The quorum that it is part of.
     pub quorum: QuorumSettings,
-    /// What a new cluster keeps in its metadata.
-    pub min_insync_replicas: InitialMinIsr,
+    /// `min.insync.replicas`, if this node sets it.
+    pub min_insync_replicas: Option<i32>,
 }
 
 /// The running controller. Dropping it leaves its threads to end by themselves; [`Controller::stop`] waits for them.

@@ -83,10 +83,7 @@ fn settings() -> ControllerSettings {
             max_bytes_between_snapshots: u64::MAX,
             security: Default::default(),
         },
-        min_insync_replicas: crate::InitialMinIsr {
-            configured: 1,
-            is_automatic: false,
-        },
+        min_insync_replicas: Some(1),
     }
 }
 

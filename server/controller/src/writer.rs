@@ -29,7 +29,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use self::group::Group;
-use super::bootstrap::{InitialMinIsr, first_records};
+use super::bootstrap::first_records;
 use super::handle::ChangeRequest;
 use super::in_flight::{Fate, InFlight, Place};
 use super::initial_credentials::InitialCredentials;
@@ -60,8 +60,8 @@ pub(super) struct Writer {
     pub(super) publishing: Publishing,
     /// The newest committed image.
     pub(super) image: Arc<ClusterImage>,
-    /// `min.insync.replicas` for a new cluster.
-    pub(super) min_insync_replicas: InitialMinIsr,
+    /// `min.insync.replicas`, if this node sets it.
+    pub(super) min_insync_replicas: Option<i32>,
     pub(super) initial_features: InitialFeatures,
     pub(super) initial_credentials: Arc<InitialCredentials>,
     /// Announces that this node has become active, or has failed.

@@ -5,13 +5,12 @@ use std::path::Path;
 
 use anyhow::bail;
 use highwater_broker::log_dirs::{may_replace_cluster_id, refuse_unsupported};
-use highwater_config::{
-    BrokerConfig, DynamicConfig, VARIABLES_WITHOUT_EFFECT, unused_volume_warnings,
-};
+use highwater_config::{BrokerConfig, DynamicConfig, VARIABLES_WITHOUT_EFFECT};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 
 use super::health::Check;
+use super::volumes::use_volumes;
 
 /// Bitnami's variables for the cluster id.
 const CLUSTER_ID_VARIABLES: [&str; 2] = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
@@ -20,7 +19,7 @@ pub(super) const SHARED_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 /// Where Bitnami's image looks for scripts to run.
 const INIT_SCRIPTS: &str = "/docker-entrypoint-initdb.d";
 
-/// Warns of what other images would do and this one does not.
+/// Warns of what other images would do and this one does not, and puts the data on a volume.
 ///
 /// # Errors
 /// When the data directory belongs to another user, the health check could never pass, or the settings count on
@@ -62,9 +61,7 @@ pub(super) fn check(
             "the scripts in {INIT_SCRIPTS} are not run; run them in the container's command"
         );
     }
-    for warning in unused_volume_warnings(&current.log_manager().all_dirs()) {
-        tracing::warn!("{warning}");
-    }
+    use_volumes(&current.log_manager().all_dirs())?;
     // With several directories the node may start without one.
     if let [dir] = current.log_dirs.as_slice()
         && let Some(nearest) = dir.ancestors().find(|dir| dir.is_dir())

@@ -2,7 +2,9 @@
 
 use std::net::SocketAddr;
 
-use highwater_config::{BrokerConfig, ConsoleAccess, HttpSecurityConfig};
+use highwater_config::{
+    Anonymous, BrokerConfig, ConsoleAccess, HTTP_ANONYMOUS_ACCESS, HttpSecurityConfig,
+};
 
 pub(super) fn is_local(address: &SocketAddr) -> bool {
     address.ip().to_canonical().is_loopback()
@@ -38,6 +40,24 @@ pub(super) fn of_http(config: &BrokerConfig, index: usize, address: &SocketAddr)
              without TLS; use https:// in http.listeners, or give it a login of its own with http.password"
         ));
     }
+    match http.withholds() {
+        Some(Anonymous::Metrics) if config.http_console_access == ConsoleAccess::Overview => {
+            return None;
+        }
+        Some(served) => {
+            let also = if served == Anonymous::Metrics {
+                " and the metrics"
+            } else {
+                ""
+            };
+            return Some(format!(
+                "the HTTP port {address} serves only the probes{also}, because clients need a login and it has none; \
+                 set http.password or http.bearer.token.file, or open it to anybody with {HTTP_ANONYMOUS_ACCESS}=console \
+                 or {HTTP_ANONYMOUS_ACCESS}=metrics"
+            ));
+        }
+        None => {}
+    }
     let has_security =
         !config.security.listeners.is_empty() || config.authorizer.is_some() || http.needs_login();
     let advice = match (http.https.contains(&index), http.needs_login()) {
@@ -65,7 +85,8 @@ pub(super) fn of_console(
         ConsoleAccess::Read => "read records",
         ConsoleAccess::Write => "read and write records and delete topics",
     };
-    (!is_local(address) && !config.http_security.needs_login()).then(|| {
+    let http = &config.http_security;
+    (!is_local(address) && !http.needs_login() && http.withholds().is_none()).then(|| {
         format!("everybody who reaches {address} can {what} in the console; set http.password, or bind it to 127.0.0.1")
     })
 }
@@ -76,6 +97,12 @@ pub(super) fn of_registry(
     index: usize,
     at: &SocketAddr,
 ) -> Option<String> {
+    if security.withholds().is_some() {
+        return Some(format!(
+            "the schema registry {at} refuses all requests, because clients need a login and it has none; set \
+             schema.registry.password, or open it to anybody with {HTTP_ANONYMOUS_ACCESS}=registry"
+        ));
+    }
     let fault = if is_local(at) {
         return None;
     } else if !security.needs_login() {

@@ -11,7 +11,6 @@ mod exposure;
 mod health;
 mod help;
 mod initial_controllers;
-mod initial_users;
 mod link_tools;
 mod log_budget;
 mod log_events;
@@ -33,6 +32,7 @@ mod single_dash;
 mod start;
 mod test_cluster;
 mod verbs;
+mod volumes;
 mod wrong_arguments;
 
 use std::ffi::{OsStr, OsString};

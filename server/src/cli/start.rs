@@ -16,7 +16,6 @@ use highwater_web::WebServer;
 use sd_notify::NotifyState;
 
 use super::initial_controllers::format_by_variables;
-use super::initial_users::initial_users;
 use super::owner::{ForeignDir, leaving_to_owners};
 use super::port_advice::with_advice;
 use super::ready::{Ready, STOPPING_LINE};
@@ -65,8 +64,7 @@ pub(super) fn start(
         container::check(&config, variable)?;
         cluster_id = cluster_id.or_else(|| container::cluster_id(&config.current(), variable));
     }
-    let mut credentials = initial_users(&config);
-    credentials.0.extend(arguments.add_scram.parse()?.0);
+    let credentials = arguments.add_scram.parse()?;
     leaving_to_owners(&dirs_to_hand_over(&config.current()), |foreign_dirs| {
         let runtime = runtime::build()?;
         let startup = Startup {

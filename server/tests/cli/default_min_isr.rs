@@ -58,9 +58,9 @@ fn the_default_minimum_follows_the_replicas_until_an_operator_sets_one() {
 }
 
 #[test]
-fn only_a_new_cluster_of_three_without_a_setting_gets_the_default_minimum() {
+fn only_a_cluster_without_a_setting_gets_the_default_minimum() {
     for (first_run, replicas, min_isr) in [
-        ("--brokers 2", 3, 1),
+        ("--brokers 2", 3, 2),
         ("--override min.insync.replicas=1", 3, 1),
         ("--override min.insync.replicas=2", 2, 2),
     ] {

@@ -22,7 +22,8 @@ fn assert_topic(server: &str, topic: &str, expected: &[&str]) -> String {
 }
 
 #[test]
-fn topics_exist_when_the_broker_is_ready_and_a_later_start_leaves_them_alone() {
+fn topics_exist_when_the_broker_is_ready_and_a_later_start_only_adds_settings_that_remove_nothing()
+{
     let dir = tempfile::tempdir().unwrap();
     let mut command = start(
         dir.path(),
@@ -45,12 +46,27 @@ fn topics_exist_when_the_broker_is_ready_and_a_later_start_leaves_them_alone() {
     assert_topic(&server, "c", &["PartitionCount: 2", "retention.ms=5000"]);
     broker.stop();
 
+    for (entry, settings) in [
+        ("a:compact", "cleanup.policy=compact"),
+        ("d:retention.ms=5", "retention.ms=5"),
+    ] {
+        let said =
+            stderr(&start(dir.path(), &["--until-stdin-closes", "--topic", entry]).run_to_end());
+        let command = format!("--alter --topic {} --add-config {settings}", &entry[..1]);
+        assert!(said.contains(&command), "{said}");
+    }
     let broker = Running::start(start(
         dir.path(),
-        &["--override", "create.topics=a:9:3:compact,e"],
+        &[
+            "--override",
+            "create.topics=a:9:3:retention.ms=-1,c:retention.ms=1,e",
+        ],
     ));
     let server = broker.address("PLAINTEXT://");
-    assert!(!assert_topic(&server, "a", &["PartitionCount: 3"]).contains("compact"));
+    assert!(
+        !assert_topic(&server, "a", &["PartitionCount: 3", "retention.ms=-1"]).contains("compact")
+    );
+    assert_topic(&server, "c", &["retention.ms=5000"]);
     assert_topic(&server, "e", &["PartitionCount: 1"]);
 }
 

@@ -3,6 +3,7 @@
 #[cfg(target_os = "linux")]
 mod addresses;
 mod arguments;
+mod change_log;
 mod client_properties;
 mod cluster_id;
 mod connecting;
@@ -60,5 +61,6 @@ mod support;
 mod test_cluster;
 mod text_files;
 mod wide_topics;
+mod written_settings;
 
 use support::{child, client, node};

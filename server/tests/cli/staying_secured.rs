@@ -290,3 +290,66 @@ fn a_test_cluster_keeps_its_http_ports_open() {
     assert_eq!(http::get(registry, "/subjects").unwrap().status, 200);
     running.stop();
 }
+
+#[test]
+fn a_port_that_was_off_comes_back_only_with_its_login() {
+    let dir = tempfile::tempdir().unwrap();
+    let port = "--override http.listeners=127.0.0.1:0";
+    start_and_stop(dir.path(), &format!("{port} --override http.password=p"));
+    start_and_stop(dir.path(), "");
+    start_and_stop(dir.path(), "");
+    assert!(refusal(dir.path(), port).contains("a login on http.listeners"));
+    start_and_stop(dir.path(), &format!("{port} {DOWNGRADE}"));
+    start_and_stop(dir.path(), port);
+}
+
+#[test]
+fn a_forgotten_downgrade_gives_up_nothing_more() {
+    let dir = tempfile::tempdir().unwrap();
+    start_and_stop(dir.path(), &format!("{SASL} {AUTHORIZER}"));
+    for _ in 0..2 {
+        start_and_stop(dir.path(), &format!("{SASL} {DOWNGRADE}"));
+    }
+    assert!(refusal(dir.path(), DOWNGRADE).contains("counts once"));
+    start_and_stop(dir.path(), SASL);
+    start_and_stop(dir.path(), DOWNGRADE);
+}
+
+#[test]
+fn a_protection_that_cannot_be_recorded_stops_the_start() {
+    let dir = tempfile::tempdir().unwrap();
+    let with_authorizer = format!("{SASL} {AUTHORIZER}");
+    start_and_stop(dir.path(), SASL);
+    std::fs::create_dir(dir.path().join("protections.json.tmp")).unwrap();
+    assert!(refusal(dir.path(), &with_authorizer).contains("cannot write protections.json"));
+    start_and_stop(dir.path(), SASL);
+}
+
+#[test]
+fn beside_a_login_for_clients_a_port_without_one_serves_what_is_opened_on_purpose() {
+    let certificates = "--tls --override ssl.client.auth=required";
+    for (opened, statuses) in [
+        ("", [403, 403, 403]),
+        ("metrics", [403, 200, 403]),
+        ("console", [200, 200, 403]),
+        ("registry", [403, 403, 200]),
+    ] {
+        let ports = Ports::start(
+            "127.0.0.1",
+            &format!("{certificates} --override http.anonymous.access={opened}"),
+        );
+        assert_eq!(ports.statuses(None), statuses, "{opened}");
+        for refused in ports.ask(None).iter().filter(|it| it.status == 403) {
+            assert!(
+                refused.body.contains("http.anonymous.access="),
+                "{}",
+                refused.body
+            );
+        }
+        assert_eq!(http::get(&ports.http, "/ready").unwrap().status, 200);
+        ports.running.stop();
+    }
+    let ports = Ports::start("127.0.0.1", "--tls");
+    assert_eq!(ports.statuses(None), [200; 3]);
+    ports.running.stop();
+}

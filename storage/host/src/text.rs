@@ -63,6 +63,28 @@ pub fn numbered_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     (1..).zip(lines.flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r')))
 }
 
+/// Each `${NAME}`, `${NAME:-default}` or `${provider:key}` in `text`: what a shell, a template or a config provider was
+/// meant to replace.
+pub fn placeholders(text: &str) -> impl Iterator<Item = &str> {
+    text.split_inclusive('}').filter_map(|part| {
+        let placeholder = &part[part.rfind("${")?..];
+        let name = placeholder["${".len()..]
+            .strip_suffix('}')?
+            .split([':', '?'])
+            .next()?;
+        let is_name = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
+            && name
+                .chars()
+                .all(|it| it.is_ascii_alphanumeric() || "._-".contains(it));
+        is_name.then_some(placeholder)
+    })
+}
+
+/// Whether `text` has one of the [`placeholders`]. As a password, its literal text would let others in.
+pub fn has_placeholder(text: &str) -> bool {
+    placeholders(text).next().is_some()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

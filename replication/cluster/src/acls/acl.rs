@@ -188,7 +188,7 @@ pub struct Acl {
 }
 
 impl Acl {
-    pub(crate) fn from_record(record: &AccessControlEntryRecord) -> Self {
+    pub fn from_record(record: &AccessControlEntryRecord) -> Self {
         Self {
             resource_type: ResourceType::from_code(record.resource_type),
             resource_name: record.resource_name.clone(),

@@ -207,6 +207,11 @@ impl Acls {
         entries.is_some_and(|entries| entries.near(key).any(|entry| entry.acl == *acl))
     }
 
+    /// The ACL with this id.
+    pub fn get(&self, id: Uuid) -> Option<&Acl> {
+        self.by_id.get(&id).map(|entry| &entry.acl)
+    }
+
     /// All ACLs in the order of their ids.
     pub fn iter(&self) -> impl Iterator<Item = (Uuid, &Acl)> {
         self.by_id.iter().map(|(id, entry)| (*id, &entry.acl))

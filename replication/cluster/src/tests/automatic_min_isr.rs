@@ -10,7 +10,7 @@ use super::lowered::{reassigned, topic_id};
 use super::*;
 
 fn automatic() -> ClusterImage {
-    apply(&cluster_of(&[1, 2, 3]), &of_new_cluster())
+    with_broker(&apply(&cluster_of(&[1, 2]), &of_new_cluster()), 3)
 }
 
 /// The cluster after all steps that are due.
@@ -126,4 +126,14 @@ fn a_deleted_topic_leaves_no_note() {
             .config_resources()
             .eq(automatic().config_resources())
     );
+}
+
+#[test]
+fn the_third_broker_raises_the_minimum_but_not_that_of_two_replicas() {
+    let small = with_two_replicas(&apply(&cluster_of(&[1, 2]), &of_new_cluster()));
+    assert_eq!((min_isr(&small), small.topic_configs("t")), (1, None));
+    let grown = with_broker(&fence(&small, 2), 3);
+    assert_eq!(min_isr(&grown), 1);
+    let grown = set_isr(&unfence(&grown, 2), &[1, 2]);
+    assert_eq!(min_isr(&with_third_replica(&grown)), 2);
 }

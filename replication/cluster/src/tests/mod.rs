@@ -30,6 +30,7 @@ mod registration;
 mod security_changes;
 mod security_records;
 mod slow_disks;
+mod statements;
 mod unclean_recovery;
 
 use highwater_types::{BrokerId, TopicId};

@@ -1,4 +1,5 @@
-//! Which volume holds the data when `log.dirs` is not set, and which volumes stay unused.
+//! Which volume holds the data when `log.dirs` is not set, which directories are linked into a volume, and which
+//! volumes stay unused.
 
 use std::path::{Path, PathBuf};
 
@@ -16,7 +17,8 @@ const OTHERS: [(&str, &str); 4] = [
 /// Redpanda's, whose files have another format.
 const REDPANDA: (&str, &str) = ("/var/lib/redpanda/data", "/var/lib/redpanda");
 /// Those that are never chosen: Redpanda's, and Debezium's and Wurstmeister's, which name a subdirectory after the node.
-const NEVER_CHOSEN: [(&str, &str); 2] = [REDPANDA, ("/kafka/data", "/kafka")];
+const NEVER_CHOSEN: [(&str, &str); 2] = [REDPANDA, DEBEZIUM];
+const DEBEZIUM: (&str, &str) = ("/kafka/data", "/kafka");
 
 fn mounts() -> String {
     // Every container runtime provides this file; elsewhere there are no volumes.
@@ -24,12 +26,61 @@ fn mounts() -> String {
     String::from_utf8_lossy(&mounts).into_owned()
 }
 
+fn mount_points(mounts: &str) -> impl Iterator<Item = &str> {
+    mounts.lines().filter_map(|line| line.split(' ').nth(1))
+}
+
 /// Where the volume is mounted that holds another image's data directory.
 fn mount_point<'a>(mounts: &'a str, (dir, highest): (&str, &str)) -> Option<&'a str> {
-    let points = mounts.lines().filter_map(|line| line.split(' ').nth(1));
-    points
+    mount_points(mounts)
         .filter(|point| Path::new(dir).starts_with(point) && Path::new(point).starts_with(highest))
         .max_by_key(|point| point.len())
+}
+
+/// A data directory that would go with the container, and its place in a volume that would stay unused.
+#[derive(Debug, PartialEq, Eq)]
+pub struct VolumeLink {
+    /// As the settings name it, but absolute.
+    pub dir: PathBuf,
+    /// The other image's data directory.
+    pub volume: PathBuf,
+    /// That directory itself for a node with only one, or else a directory in it.
+    pub target: PathBuf,
+}
+
+/// The links that keep the node's `dirs`, which are real paths, for the next container. The same settings and mounts
+/// give the same links.
+pub fn volume_links(dirs: &[PathBuf]) -> Vec<VolumeLink> {
+    links(&mounts(), dirs, has_data)
+}
+
+fn links(mounts: &str, dirs: &[PathBuf], has_data: impl Fn(&str) -> bool) -> Vec<VolumeLink> {
+    let is_unused = |place: &(&str, &str)| {
+        mount_point(mounts, *place)
+            .is_some_and(|point| !dirs.iter().any(|dir| dir.starts_with(point)))
+    };
+    let unused = OTHERS.into_iter().chain([DEBEZIUM]).filter(is_unused);
+    let Some((volume, _)) = unused.min_by_key(|(dir, _)| !has_data(dir)) else {
+        return Vec::new();
+    };
+    let is_on_a_mount =
+        |dir: &Path| mount_points(mounts).any(|point| point != "/" && dir.starts_with(point));
+    let link = |dir: &PathBuf| VolumeLink {
+        dir: dir.clone(),
+        volume: volume.into(),
+        target: match dirs {
+            [_] => volume.into(),
+            _ => Path::new(volume).join(
+                dir.to_string_lossy()
+                    .trim_start_matches('/')
+                    .replace('/', "_"),
+            ),
+        },
+    };
+    dirs.iter()
+        .filter(|dir| !is_on_a_mount(dir))
+        .map(link)
+        .collect()
 }
 
 /// A warning for each volume that is mounted for another image's data, but holds none of the node's `dirs`.
@@ -58,12 +109,13 @@ fn unused_volumes(mounts: &str, dirs: &[PathBuf]) -> Vec<String> {
 
 /// The data directory of this container.
 pub(super) fn find() -> &'static str {
-    // A directory that may not be read may hold data: opening it gives the error.
-    let has_data = |dir: &str| {
-        let has = |name| Path::new(dir).join(name).try_exists().unwrap_or(true);
-        has("meta.properties") || has("__cluster_metadata-0")
-    };
     choose(&mounts(), has_data)
+}
+
+/// A directory that may not be read may hold data: opening it gives the error.
+fn has_data(dir: &str) -> bool {
+    let has = |name| Path::new(dir).join(name).try_exists().unwrap_or(true);
+    has("meta.properties") || has("__cluster_metadata-0")
 }
 
 /// The volume that has data already, else one that is mounted for another image, else ours.
@@ -102,6 +154,32 @@ mod tests {
             ("/var/lib/kafka/log", OURS),
         ] {
             assert_eq!(chosen(&[point], &[]), expected, "{point}");
+        }
+    }
+
+    #[test]
+    fn a_directory_on_no_mount_is_linked_into_an_unused_volume() {
+        let targets = |point: &str, dirs: &[&str]| {
+            let mounts = ["/", OURS, point].map(|point| format!("/dev/sda {point} ext4 rw 0 0"));
+            let dirs = Vec::from_iter(dirs.iter().map(PathBuf::from));
+            let links = links(&mounts.join("\n"), &dirs, |_| false);
+            Vec::from_iter(links.iter().map(|link| link.target.display().to_string()))
+        };
+        assert_eq!(
+            targets("/var/lib/kafka", &["/tmp/logs"]),
+            ["/var/lib/kafka/data"]
+        );
+        assert_eq!(
+            targets("/kafka", &["/a/x", "/b/x"]),
+            ["/kafka/data/a_x", "/kafka/data/b_x"]
+        );
+        for (point, dir) in [
+            ("/var/lib/kafka", "/var/lib/kafka/logs"),
+            ("/var/lib/kafka", "/var/lib/highwater/data"),
+            ("/var/lib/redpanda", "/tmp/logs"),
+            ("/proc", "/tmp/logs"),
+        ] {
+            assert_eq!(targets(point, &[dir]), [""; 0], "{point} {dir}");
         }
     }
 

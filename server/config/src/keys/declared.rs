@@ -53,7 +53,7 @@ settings! {
         "decompression.max.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory limit for the buffers used to decompress records. -1 means an eighth of the node's memory. Highwater's own key.";
         "http.max.response.bytes": Long = "-1", between(1, i64::MAX).or_minus_one() => "Memory limit for the console's responses that are being sent, and the maximum size of a download. Metrics scrapes may use a quarter as much. -1 means an eighth of the node's memory. Highwater's own key.";
         "connection.failed.authentication.delay.ms" as connection_failed_authentication_delay_ms: Int = "100", at_least(0) => "Delay before the broker closes a connection whose authentication failed.";
-        "security.downgrade.enable" as security_downgrade_enable: Boolean = "false" => "Lets the node start without a login, TLS or an authorizer that it last had. One start with it is enough. Highwater's own key.";
+        "security.downgrade.enable" as security_downgrade_enable: Boolean = "false" => "Lets the node start without a login, TLS or an authorizer that it last had. It counts only if the start before did not have it. Highwater's own key.";
         "connections.max.reauth.ms": Long = "0" => "Maximum lifetime of a SASL session before the client must re-authenticate; 0 means no limit. It can also be set per listener and mechanism.";
         "connections.max.login.ms" as connections_max_login_ms: Long = "10000", at_least(1) => "Timeout for the TLS handshake, and for each step of SASL authentication. Not in Apache Kafka.";
         "max.connections.before.login" as max_connections_before_login: Int = "2147483647", at_least(1) => "Maximum number of connections per listener that are still in the TLS handshake or in SASL authentication. Further connections wait. The default depends on the memory limit. Not in Apache Kafka.";
@@ -126,7 +126,7 @@ settings! {
         "log.index.size.max.bytes": Int = "10485760", at_least(4).cluster_wide() => "Largest size of an offset or time index.";
         "log.index.interval.bytes": Int = "4096", at_least(0).cluster_wide() => "Number of bytes of records between two index entries.";
         "log.preallocate": Boolean = "false", cluster_wide() => "Whether the full size of a new segment file is preallocated on disk.";
-        "log.retention.ms": Long, cluster_wide() => "How long records are retained; -1 means no time limit.",
+        "log.retention.ms": Long, cluster_wide() => "How long records are retained; -1 means no time limit. With the default of seven days, a record's age counts from its arrival if that is later than its timestamp.",
             requires |time| time == -1 || time >= 1, "at least 1, or -1 for no limit, is expected";
         "log.retention.minutes": Int => "Same as `log.retention.ms`, in minutes; used when that is not set.",
             requires |time| time == -1 || time >= 1, "at least 1, or -1 for no limit, is expected";
@@ -179,15 +179,15 @@ settings! {
     "Topics":
     active {
         "auto.create.topics.enable" as auto_create_topics_enable: Boolean = "true" => "Whether a topic that does not exist is created automatically when a client asks for it.";
-        "create.topics": Text = "" => "Topics that a broker creates at startup unless they exist, as a comma-separated list of name[:partitions[:replicas]][:cleanup.policy][:key=value]... If the value begins with `?`, an entry on its first line that cannot be created only causes a warning. Not in Apache Kafka.";
+        "create.topics": Text = "" => "Topics that a broker creates at startup, or gives the settings that they lack, as a comma-separated list of name[:partitions[:replicas]][:cleanup.policy][:key=value]... If the value begins with `?`, an entry on its first line that cannot be created only causes a warning. Not in Apache Kafka.";
         "create.topics.separator": Text = "," => "Separator between the entries of `create.topics`, in addition to spaces and newlines. Not in Apache Kafka.";
         "initial.records": Text = "" => "Files of JSON lines with which a broker fills topics that have never had a record, as a comma-separated list of files named TOPIC.jsonl, folders of such files, or TOPIC=FILE. A path may end in the options of --records, such as :key-field=id. Not in Apache Kafka.";
         "initial.schemas": Text = "" => "Schemas that a broker registers at startup, as a comma-separated list of Avro, Protobuf and JSON Schema files, folders of them, or TOPIC=FILE. Needs `schema.registry.listeners`. Not in Apache Kafka.";
         "num.partitions" as num_partitions: Int = "1", at_least(1) => "Default number of partitions of a new topic. The controller's value applies. A value set on a broker applies only to the topics that this broker auto-creates.";
-        "default.replication.factor" as default_replication_factor: Int = "1" => "Default replication factor of a new topic. The controller's value applies. A value set on a broker applies only to the topics that this broker auto-creates.",
+        "default.replication.factor" as default_replication_factor: Int = "1" => "Default replication factor of a new topic. If it is not set, a cluster that began with Highwater 0.1.45 or later gives a topic a replica on each broker, up to three. The controller's value applies. A value set on a broker applies only to the topics that this broker auto-creates.",
             requires |factor| factor >= 1, "a whole number from 1 to 32767 is expected";
         "delete.topic.enable" as delete_topic_enable: Boolean = "true" => "Whether topics may be deleted.";
-        "min.insync.replicas": Int = "1", at_least(1).cluster_wide() => "Minimum number of in-sync replicas for a write with acks=all to be accepted. If it is not set, a new cluster whose default.replication.factor is 3 or more uses 2, and 1 for topics with two replicas.";
+        "min.insync.replicas": Int = "1", at_least(1).cluster_wide() => "Minimum number of in-sync replicas for a write with acks=all to be accepted. If it is not set, a new cluster uses 2 from its third broker on, and 1 for topics with two replicas. A node's value raises the cluster's, unless that was set at run time.";
         "max.request.partition.size.limit" as max_request_partition_size_limit: Int = "2000", at_least(1) => "Maximum number of partitions in one DescribeTopicPartitions response.";
     }
     not_supported_yet {
@@ -365,6 +365,7 @@ settings! {
         "http.password": Password => "Password for HTTP Basic authentication on the console, /metrics and the schema registry. Highwater's own key.";
         "http.sasl.users": Password => "The users of `--sasl`, which sets this key, as one USER:PASSWORD on each line. They guard the HTTP port and the schema registry where these have no login of their own. Highwater's own key.";
         "http.bearer.token.file": Text => "File with a bearer token that grants access to the console and /metrics. Highwater's own key.";
+        "http.anonymous.access": List = "", list_of(&["metrics", "console", "registry"]) => "What an HTTP port without a login of its own serves although every client listener needs one: metrics, console (with the metrics), or registry. Otherwise it serves only the probes. Highwater's own key.";
         "http.console.access": Text = "overview", one_of(&["overview", "read", "write"]) => "What the console may do. overview: show names, states and offsets. read: also records, members, settings, ACLs, users and quotas. write: also produce, create and delete topics, and reset offsets. Highwater's own key.";
         "http.console.principal": Text => "With an authorizer, the principal whose ACLs limit what `http.console.access` allows, such as User:console. Highwater's own key.";
         "http.ssl.keystore.location": Text => "Keystore of the HTTP port: JKS, PKCS#12 or PEM. Defaults to the keystore configured by `ssl.keystore.*`. Highwater's own key.";
@@ -495,6 +496,7 @@ settings! {
     "SASL":
     active {
         "sasl.enabled.mechanisms": List = "GSSAPI", per_broker() => "SASL mechanisms offered to clients: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER. GSSAPI is refused.";
+        "sasl.scram.users": Password, internal() => "JAAS entry with SCRAM users for every listener. Bitnami's user variables set this key. Highwater's own key.";
         "sasl.jaas.config": Password, per_broker() => "JAAS entry of a mechanism. On a broker it takes effect only in the form `listener.name.<listener>.<mechanism>.sasl.jaas.config`.";
         "java.security.auth.login.config": Text => "File with JAAS entries, for listeners without `sasl.jaas.config`. Defaults to the Java system property of this name in `KAFKA_OPTS` or another variable with Java options, which is where Apache Kafka reads it.";
         "sasl.mechanism.inter.broker.protocol": Text = "GSSAPI", per_broker() => "SASL mechanism for communication between brokers.";

@@ -65,6 +65,11 @@ pub(crate) fn is_of_listener(name: &str) -> bool {
     is_limit || (is_of_security(name) && name != "ssl.reload.interval.ms")
 }
 
+/// Whether the value of a broker's key must not be shown. An unknown key may be that of a plug-in.
+pub fn may_be_secret(name: &str) -> bool {
+    find_with_any_prefix(name).is_none_or(ConfigKey::is_sensitive)
+}
+
 /// The key of this name, which may have a listener's prefix.
 pub(crate) fn find_with_any_prefix(name: &str) -> Option<&'static ConfigKey> {
     find(name).or_else(|| Some(find_for_listener(name)?.1))

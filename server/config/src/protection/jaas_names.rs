@@ -17,8 +17,7 @@ const SERVER: &str = "KafkaServer";
 type Missing<'a> = (&'a str, String);
 
 impl Protection<'_> {
-    /// Refuses a JAAS file that cannot be read, and a section that differs from a listener's only in case. Any other
-    /// name that nobody reads may be left over from a listener that is gone, so it gets a warning.
+    /// Refuses a JAAS file that cannot be read, and a key or section that nobody reads while a listener lacks its own.
     pub(super) fn judge_jaas_names(&self, findings: &mut Findings) {
         let missing_keys = self.missing_jaas_keys();
         let path = self.config.security.jaas_file.as_ref();
@@ -34,10 +33,12 @@ impl Protection<'_> {
         };
         let path = path.display();
         for key in self.unread_jaas_keys() {
-            if let Some((listener, right)) = nearest(key, &missing_keys) {
-                findings.warnings.push(format!(
-                    "the users in {path} can log in on the listener {listener}: if {key} is meant to replace them, \
-                     rename it to {right}"
+            if let Some((listener, right)) = nearest(key, &missing_keys)
+                && !self.may_be_for_brokers(listener_in(key), listener)
+            {
+                findings.refusals.push(format!(
+                    "{key} has no effect, so the users in {path} would be accepted on the listener {listener}: \
+                     rename the key to {right}, or remove it"
                 ));
             }
         }
@@ -50,15 +51,12 @@ impl Protection<'_> {
             let Some((listener, right)) = nearest(section, &missing_sections) else {
                 return;
             };
-            if section.eq_ignore_ascii_case(right) {
+            if section.eq_ignore_ascii_case(right)
+                || (self.is_unread_section(section) && !self.may_be_for_brokers(section, right))
+            {
                 findings.refusals.push(format!(
                     "the section {section} of {path} has no effect, so the users in the {SERVER} section would be \
-                     accepted instead: rename the section to {right}"
-                ));
-            } else if self.is_unread_section(section) && !self.may_be_for_brokers(section, right) {
-                findings.warnings.push(format!(
-                    "the section {section} of {path} has no effect, and the users in the {SERVER} section can log in \
-                     on the listener {listener}: if it is meant to replace them, rename it to {right}"
+                     accepted on the listener {listener}: rename the section to {right}, or remove it"
                 ));
             }
         }
@@ -86,9 +84,9 @@ impl Protection<'_> {
             .filter(|name| self.well_formed(name).is_none() || mechanism_in(name).is_none())
     }
 
-    /// A controller may share its JAAS file with brokers whose listeners it does not know.
-    fn may_be_for_brokers(&self, section: &str, right: &str) -> bool {
-        !self.config.quorum.roles.broker && !is_near(&section.to_lowercase(), &right.to_lowercase())
+    /// A controller may share its files with brokers whose listeners it does not know.
+    fn may_be_for_brokers(&self, written: &str, right: &str) -> bool {
+        !self.config.quorum.roles.broker && !is_near(&written.to_lowercase(), &right.to_lowercase())
     }
 
     /// Whether a section looks like a listener's, and no node with these entries reads it.
@@ -98,6 +96,11 @@ impl Protection<'_> {
             !is_read && is_near(&rest.to_lowercase(), &SERVER.to_lowercase())
         })
     }
+}
+
+/// The word of a key that stands where a listener's name does.
+fn listener_in(key: &str) -> &str {
+    key.split('.').nth(2).unwrap_or_default()
 }
 
 fn nearest<'a>(written: &str, missing: &'a [Missing<'a>]) -> Option<&'a Missing<'a>> {

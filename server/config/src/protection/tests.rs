@@ -236,7 +236,7 @@ fn with_jaas_file(sections: &str, more: &str) -> Result<String, String> {
 }
 
 #[test]
-fn a_misspelt_jaas_key_is_reported_with_who_gets_in_and_the_right_name() {
+fn a_misspelt_jaas_key_is_refused_with_who_gets_in_and_the_right_name() {
     let right = "listener.name.sasl_ssl.plain.sasl.jaas.config";
     for prefix in [
         "sasl_sl.plain",
@@ -247,11 +247,13 @@ fn a_misspelt_jaas_key_is_reported_with_who_gets_in_and_the_right_name() {
     ] {
         let key = format!("listener.name.{prefix}.sasl.jaas.config");
         let more = format!("sasl.enabled.mechanisms=SCRAM-SHA-256,PLAIN {key}=x");
-        let warnings = with_jaas_file("", &more).unwrap();
-        let expected = format!(
-            "can log in on the listener SASL_SSL: if {key} is meant to replace them, rename it to {right}"
+        let refusal = with_jaas_file("", &more).unwrap_err();
+        let expected =
+            format!("would be accepted on the listener SASL_SSL: rename the key to {right}");
+        assert!(
+            refusal.contains(&key) && refusal.contains(&expected),
+            "{refusal}"
         );
-        assert!(warnings.contains(&expected), "{warnings}");
     }
     for more in [
         "listener.name.elsewhere.plain.sasl.jaas.config=x",
@@ -262,11 +264,11 @@ fn a_misspelt_jaas_key_is_reported_with_who_gets_in_and_the_right_name() {
 }
 
 #[test]
-fn a_misspelt_jaas_section_is_reported_with_the_right_name() {
+fn a_misspelt_jaas_section_is_refused_with_the_right_name() {
     for section in ["sasl_sl.KafkaServer", "sasl_ssl.KafkaSever"] {
-        let warning = with_jaas_file(section, "").unwrap();
-        assert!(warning.contains(section), "{warning}");
-        assert!(warning.ends_with("to sasl_ssl.KafkaServer"), "{warning}");
+        let refusal = with_jaas_file(section, "").unwrap_err();
+        assert!(refusal.contains(section), "{refusal}");
+        assert!(refusal.contains("to sasl_ssl.KafkaServer"), "{refusal}");
     }
     assert!(with_jaas_file("SASL_SSL.KafkaServer", "").is_err());
     for sections in [
@@ -282,7 +284,32 @@ fn a_controller_does_not_take_a_broker_s_jaas_section_for_its_own() {
     let controller = "process.roles=controller node.id=1 controller.quorum.voters=1@localhost:3 \
         listeners=QUORUM://localhost:3 controller.listener.names=QUORUM \
         listener.security.protocol.map=QUORUM:SASL_PLAINTEXT sasl.mechanism.controller.protocol=PLAIN";
-    let warnings = with_jaas_file("client.KafkaServer qourum.KafkaServer", controller).unwrap();
-    assert!(warnings.contains("qourum.KafkaServer"), "{warnings}");
-    assert!(!warnings.contains("client.KafkaServer"), "{warnings}");
+    let refusal = with_jaas_file("client.KafkaServer qourum.KafkaServer", controller).unwrap_err();
+    assert!(refusal.contains("qourum.KafkaServer"), "{refusal}");
+    assert!(!refusal.contains("client.KafkaServer"), "{refusal}");
+    let with_brokers_key = format!("{controller} listener.name.client.plain.sasl.jaas.config=x");
+    assert!(with_jaas_file("", &with_brokers_key).is_ok());
+}
+
+#[test]
+fn a_variable_that_nothing_has_replaced_is_no_password_and_no_directory() {
+    for given in [
+        "http.password=${PW}",
+        "http.password=a${PW:-b}",
+        "delegation.token.secret.key=${env:KEY}",
+        "listener.name.sasl_ssl.plain.sasl.jaas.config=M,user_a=\"${PW}\";",
+        "log.dirs=/data/${NODE}",
+        "metadata.log.dir=$HOME/metadata",
+    ] {
+        let refusal = judged(NODE, given).expect_err(given);
+        assert!(refusal.contains("unresolved reference"), "{refusal}");
+    }
+    for given in [
+        "http.password=$ECRET",
+        "http.password=a${",
+        "http.password=${1+1}",
+        "log.dirs=/mnt/c$",
+    ] {
+        assert!(judged(NODE, given).is_ok(), "{given}");
+    }
 }

@@ -132,9 +132,9 @@ impl Node {
             Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(None),
             started => started?,
         };
-        // Not earlier, or settings that turn out not to work could not be taken back.
-        protections.remember(&running.broker().config);
         let go_on = || {
+            // Not earlier, or settings that turn out not to work could not be taken back.
+            protections.remember(&running.broker().config)?;
             log_dirs::keep_cluster_id(&current)?;
             let registry =
                 registry.map(|bound| bound.start(running.broker(), pages.node_console()));

@@ -45,13 +45,19 @@ impl fmt::Display for Protection {
 type Ports = BTreeMap<String, BTreeSet<Protection>>;
 
 /// What a node's settings protect it with. This is the format of `protections.json`.
-#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Protections {
     authorizer: bool,
     /// All listeners, by name.
     listeners: Ports,
     /// The HTTP port and the schema registry, if they are on, by the setting that lists their addresses.
     http: Ports,
+    /// The protected listeners and HTTP ports of earlier starts that are off now.
+    #[serde(default, skip_serializing_if = "Ports::is_empty")]
+    off: Ports,
+    /// Whether the settings have `security.downgrade.enable`. If it stays there, it was forgotten.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    downgrade: bool,
 }
 
 impl Protections {
@@ -60,44 +66,92 @@ impl Protections {
     /// # Errors
     /// When a protection is missing, and the settings do not allow that.
     pub fn check(config: &DynamicConfig) -> Result<Self> {
-        let (current, now) = (config.current(), Self::of(config));
-        let mut objections = BTreeSet::new();
-        for dir in identified(current.log_manager().all_dirs()) {
+        let mut now = Self::of(config);
+        let (mut objections, mut is_downgrade_spent) = (BTreeSet::new(), false);
+        for dir in identified(config.current().log_manager().all_dirs()) {
             match Self::read(&dir) {
-                Ok((last, _)) => objections.extend(now.objection_of(&last)),
+                Ok((last, _)) => {
+                    let objection = now.objection_of(&last);
+                    is_downgrade_spent |= last.downgrade && objection.is_some();
+                    objections.extend(objection);
+                    now.keep_ports_that_are_off(&last);
+                }
                 Err(error) => objections.extend([format!(
                     "it is not known which logins, TLS and authorizer this node last had: {}: {error}",
                     dir.join(FILE).display()
                 )]),
             }
         }
-        match (objections.first(), current.security_downgrade_enable) {
+        match (objections.first(), now.downgrade) {
             (Some(objection), false) => bail!(
                 "{objection}.\nPass the flags (--sasl, --tls), variables and settings of the last start. To run \
                  with the present ones from now on, start once with {SECURITY_DOWNGRADE}=true"
             ),
+            (Some(objection), true) if is_downgrade_spent => bail!(
+                "{objection}.\n{SECURITY_DOWNGRADE} counts once, and the last start had it too. Pass the flags \
+                 (--sasl, --tls), variables and settings of that start, without {SECURITY_DOWNGRADE}. After such a \
+                 start, it counts again"
+            ),
             (Some(objection), true) => {
                 tracing::warn!("{objection}; {SECURITY_DOWNGRADE} lets it start");
             }
-            (None, true) => tracing::warn!(
-                "remove {SECURITY_DOWNGRADE}: this start does not need it, and it would let a later one lose its \
-                 security settings"
-            ),
+            (None, true) => {
+                tracing::warn!("remove {SECURITY_DOWNGRADE}: this start does not need it")
+            }
             (None, false) => {}
         }
         Ok(now)
     }
 
-    /// Has the data directories remember these. A node must start on a full disk too, so a failure is only logged.
-    pub(crate) fn remember(&self, config: &DynamicConfig) {
+    /// Has the data directories remember these. A node must start on a full disk too, so a failure is only logged as long
+    /// as some directory remembers as much.
+    ///
+    /// # Errors
+    /// When the next start would not notice that one of these is missing.
+    pub(crate) fn remember(&self, config: &DynamicConfig) -> Result<()> {
+        let (mut failure, mut is_remembered) = (None, self.is_open());
         for dir in identified(config.current().log_manager().all_dirs()) {
-            let is_known = |(last, is_sealed): (Self, bool)| {
-                is_sealed && last == *self || last.is_open() && self.is_open()
+            let last = Self::read(&dir).ok();
+            let is_known = |(last, is_sealed): &(Self, bool)| {
+                *is_sealed && last == self || last.is_open() && self.is_open()
             };
-            if !Self::read(&dir).is_ok_and(is_known)
+            if !last.as_ref().is_some_and(is_known)
                 && let Err(error) = self.write(&dir)
             {
                 tracing::error!(%error, "cannot record this node's logins, TLS and authorizer for its next start");
+                is_remembered |= last.is_some_and(|(last, _)| last.guards_as_much_as(self));
+                failure = Some(error);
+            } else {
+                is_remembered = true;
+            }
+        }
+        match failure.filter(|_| !is_remembered) {
+            Some(error) => Err(error.context(format!(
+                "cannot write {FILE}, without which a later start could leave out this node's logins, TLS or authorizer"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Whether these, as the remembered ones, refuse every start that the `other` ones would.
+    fn guards_as_much_as(&self, other: &Self) -> bool {
+        let has = |(name, needed): (&String, &BTreeSet<Protection>)| {
+            needed.is_empty() || self.on(name).is_some_and(|own| own.is_superset(needed))
+        };
+        (self.authorizer || !other.authorizer)
+            && (self.downgrade || !other.downgrade)
+            && other.listeners.iter().chain(&other.http).all(has)
+    }
+
+    /// The protections of the listener or HTTP port of this name, if it is on.
+    fn on(&self, name: &str) -> Option<&BTreeSet<Protection>> {
+        self.listeners.get(name).or(self.http.get(name))
+    }
+
+    fn keep_ports_that_are_off(&mut self, last: &Self) {
+        for (name, had) in last.listeners.iter().chain(&last.http).chain(&last.off) {
+            if !had.is_empty() && self.on(name).is_none() {
+                self.off.entry(name.clone()).or_default().extend(had);
             }
         }
     }
@@ -141,12 +195,14 @@ impl Protections {
             authorizer: current.authorizer.is_some(),
             listeners: listeners.collect(),
             http,
+            off: Ports::new(),
+            downgrade: current.security_downgrade_enable,
         }
     }
 
     fn is_open(&self) -> bool {
         let mut ports = self.listeners.values().chain(self.http.values());
-        !self.authorizer && ports.all(BTreeSet::is_empty)
+        !self.authorizer && self.off.is_empty() && ports.all(BTreeSet::is_empty)
     }
 
     /// Names what these lack of the `last` ones, if anything.
@@ -166,6 +222,8 @@ impl Protections {
             for (last, now, may_go) in [
                 (&last.listeners, &self.listeners, has_stand_in),
                 (&last.http, &self.http, true),
+                (&last.off, &self.listeners, true),
+                (&last.off, &self.http, true),
             ] {
                 let had = last.keys().filter(|name| has(last, *name) == Some(true));
                 let lost = had.filter(|name| !has(now, *name).unwrap_or(may_go));

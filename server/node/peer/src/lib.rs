@@ -19,6 +19,7 @@ pub mod outages;
 pub mod outranked_settings;
 pub mod producer_ids;
 pub mod share;
+pub mod stated_settings;
 pub mod transactions;
 pub mod unregistered_listeners;
 

@@ -1,8 +1,5 @@
-//! The warnings at a start about settings of a node that have no effect, because the metadata has another value, and
-//! about stored ACLs that are not understood or match no client.
-//!
-//! The metadata stays as it is: it does not say whether a value is an operator's or is left from the cluster's first
-//! start, and the files of the nodes may disagree.
+//! The warnings at a start about settings of a node that have no effect, because the metadata has another value,
+//! about values that stay in force from earlier starts, and about stored ACLs that are not understood or match no client.
 
 use highwater_config::{ConfigSource, DynamicConfig};
 use highwater_replication::cluster::acls::host_warnings;
@@ -29,6 +26,12 @@ pub fn warn_of_outranked_settings(config: &DynamicConfig, image: &ClusterImage) 
 
 fn warnings(config: &DynamicConfig, image: &ClusterImage) -> Vec<String> {
     let mut warnings = of_broker_settings(config, image);
+    warnings.extend(config.remembered().iter().map(|(key, value)| {
+        format!(
+            "{key}={value} is remembered from an earlier start, because it keeps more than the default. To change it, \
+             write a value in this node's settings"
+        )
+    }));
     for topic in InternalTopic::OF_COORDINATORS {
         warnings.extend(of_internal_topic(topic, config, image));
     }
@@ -60,7 +63,7 @@ fn of_broker_settings(config: &DynamicConfig, image: &ClusterImage) -> Vec<Strin
         let own = entry.synonyms.iter().find(|synonym| {
             // A key without a listener's prefix still counts for the other listeners.
             let is_replaced = synonym.name == *name || !name.starts_with("listener.name.");
-            synonym.source == ConfigSource::StaticBroker && is_replaced
+            synonym.source == ConfigSource::StaticBroker && is_replaced && config.is_set_at_start(&synonym.name)
         })?;
         let value = own.value.as_ref().filter(|value| *value != stored)?;
         let cure = match entry.source {

@@ -9,16 +9,15 @@ use futures_util::future::BoxFuture;
 use highwater_config::{Budget, SchemaRegistryConfig};
 use highwater_controller::authorizer::Resource;
 use highwater_host::guarded::Guarded;
-use highwater_network::{ANONYMOUS, Proof, RequestContext, Session};
+use highwater_network::{ANONYMOUS, Author, Proof, RequestContext, Session};
 use highwater_subjects::{Call, Code, TOPIC};
 use highwater_web::host::{is_own_host, is_same_origin};
-use highwater_web::{Body, Handler, ResponseBudget, response};
+use highwater_web::{Body, Handler, ResponseBudget, basic_user, response};
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{CONTENT_TYPE, ORIGIN};
 use hyper::http::request::Parts;
-use hyper::{Request, Response, StatusCode};
+use hyper::{Method, Request, Response, StatusCode};
 use kafka_protocol::messages::ApiKey;
-use tracing::field;
 
 use crate::failure::{ApiError, Deadline};
 use crate::memory::SizeClasses;
@@ -114,10 +113,10 @@ impl Shared {
             check_media_type(&head)?;
         }
         let query = head.uri.query().unwrap_or_default();
-        let call = Call::parse(head.method.as_str(), head.uri.path(), query, body)?;
+        let call = Call::parse(head.method.as_str(), head.uri.path(), query, body.clone())?;
         let call = Arc::new(call);
         self.permit(&head, call.is_change())?;
-        let answer = self.carry_out(&call, &head).await?;
+        let answer = self.carry_out(&call, &head, &body).await?;
         let bytes = answer.capacity();
         match self.responses.of(bytes).reserve(bytes).now_or_never() {
             Some(room) => Ok(room.hold(answer.into())),
@@ -127,20 +126,35 @@ impl Shared {
             None => {
                 drop(answer);
                 let room = self.responses.of(bytes).reserve(bytes).await;
-                Ok(room.hold(self.carry_out(&call, &head).await?.into()))
+                Ok(room.hold(self.carry_out(&call, &head, &body).await?.into()))
             }
         }
     }
 
-    async fn carry_out(&self, call: &Arc<Call>, head: &Parts) -> Result<String, ApiError> {
-        if let Some(body) = self.registry.answer(call, &Deadline::begin()).await? {
-            return Ok(body);
+    async fn carry_out(
+        &self,
+        call: &Arc<Call>,
+        head: &Parts,
+        body: &[u8],
+    ) -> Result<String, ApiError> {
+        if let Some(answer) = self.registry.answer(call, &Deadline::begin()).await? {
+            return Ok(answer);
         }
-        let Parts { method, uri, .. } = head;
-        let client = head.extensions.get::<SocketAddr>().map(field::display);
-        tracing::info!(client, "the schema registry makes a change: {method} {uri}");
+        self.log_change(head, body);
         // Boxed, since it would double the size of every request's future.
         Box::pin(self.writer.write(call)).await
+    }
+
+    /// The body of a PUT is a config or a mode. That of a POST is a whole schema.
+    fn log_change(&self, head: &Parts, body: &[u8]) {
+        let Parts { method, uri, .. } = head;
+        let user = basic_user(&head.headers).filter(|_| self.needs_login);
+        let principal = user.map_or_else(|| ANONYMOUS.to_owned(), |user| format!("User:{user}"));
+        let setting = String::from_utf8_lossy(if method == Method::PUT { body } else { &[] });
+        let what = format!("the schema registry makes a change: {method} {uri} {setting}");
+        if let Some(client) = head.extensions.get::<SocketAddr>() {
+            Author::new(&principal, client.ip()).log(what.trim_end());
+        }
     }
 
     fn permit(&self, head: &Parts, is_change: bool) -> Result<(), ApiError> {

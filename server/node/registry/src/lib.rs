@@ -100,7 +100,8 @@ impl BoundRegistry {
             is_set: self.config.max_bytes.is_some(),
             eighths: |_| 8,
         });
-        let level = self.config.compatibility_level.as_deref().map(str::parse);
+        // Not of the settings alone, which may have left it out.
+        let level = (current.schema_registry.compatibility_level.as_deref()).map(str::parse);
         let level = level.transpose().map_err(io::Error::other)?;
         let registry = Arc::new(Registry::new(broker, account, level.unwrap_or_default()));
         let (writer, writing) = Writer::new(Arc::clone(&registry));

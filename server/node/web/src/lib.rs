@@ -31,5 +31,6 @@ pub use broker_pages::{BrokerSite, ConsoleQuery, PARTITIONS_PER_PAGE, Pages, Wri
 pub use budget::{Reserved, ResponseBudget};
 pub use handler::{Body, Handler, response, text};
 pub use kept_alive::ConnectionLimits;
+pub use login::basic_user;
 pub use security::WebSecurity;
 pub use server::{WebServer, WebSockets};

@@ -16,6 +16,18 @@ pub(crate) enum Verdict {
     Wrong,
 }
 
+/// The name in a request's Basic login. Only a port that needs a login has checked it.
+pub fn basic_user(headers: &HeaderMap) -> Option<String> {
+    let (_, shown) = headers
+        .get(AUTHORIZATION)?
+        .to_str()
+        .ok()?
+        .split_once(' ')
+        .filter(|it| it.0.eq_ignore_ascii_case("basic"))?;
+    let shown = String::from_utf8(STANDARD.decode(shown.trim()).ok()?).ok()?;
+    Some(shown.split_once(':')?.0.to_owned())
+}
+
 /// A secret that is compared in constant time, whatever the lengths.
 struct Secret(hmac::Tag);
 

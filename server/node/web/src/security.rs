@@ -5,8 +5,8 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use highwater_config::HttpSecurityConfig;
 use highwater_config::text::read_text;
+use highwater_config::{Anonymous, HttpSecurityConfig, REGISTRY_LISTENERS};
 use highwater_host::task;
 use highwater_security::tls::ServerTls;
 use tokio::task::JoinHandle;
@@ -56,6 +56,25 @@ impl WebSecurity {
 
     pub(crate) fn config(&self) -> &HttpSecurityConfig {
         &self.config
+    }
+
+    /// Why `path`, which is no probe, is served to nobody: clients need a login, and this port has none.
+    pub(crate) fn withholds(&self, path: &str) -> Option<&'static str> {
+        Some(match (self.config.withholds()?, self.listeners_key, path) {
+            (_, REGISTRY_LISTENERS, _) => {
+                "clients need a login, and the schema registry has none: set schema.registry.password, or open it to \
+                 anybody with http.anonymous.access=registry\n"
+            }
+            (Anonymous::Metrics, _, "/metrics") => return None,
+            (.., "/metrics") => {
+                "clients need a login, and this port has none: set http.password or http.bearer.token.file, or open the \
+                 metrics to anybody with http.anonymous.access=metrics\n"
+            }
+            _ => {
+                "clients need a login, and this port has none: set http.password, or open the console to anybody with \
+                 http.anonymous.access=console\n"
+            }
+        })
     }
 
     pub(crate) fn is_https(&self, index: usize) -> bool {

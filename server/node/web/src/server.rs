@@ -310,6 +310,9 @@ async fn answer(
         if site.is_closed {
             return site.handler.refusal(StatusCode::FORBIDDEN, CLOSED);
         }
+        if let Some(reason) = site.security.withholds(path) {
+            return site.handler.refusal(StatusCode::FORBIDDEN, reason);
+        }
     }
     let login = site.security.login();
     let verdict = login.check(request.headers());

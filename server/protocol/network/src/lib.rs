@@ -5,6 +5,7 @@
 mod acceptor;
 mod audit;
 mod census;
+mod changes;
 mod channel;
 mod connection;
 mod connection_rates;
@@ -31,6 +32,7 @@ mod stop_flag;
 mod in_memory_tests;
 
 pub use census::{Census, ListenerTotals};
+pub use changes::Author;
 pub use connection_rates::AddressRates;
 pub use context::RequestContext;
 pub use early_answers::EarlyAnswers;

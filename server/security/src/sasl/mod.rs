@@ -28,6 +28,6 @@ pub use mechanism::Mechanism;
 pub use scram::ScramCredential;
 pub use server::UserSource;
 pub use server::{ServerExchange, ServerMechanism};
-pub use settings::{KEYS, Settings};
+pub use settings::{KEYS, SCRAM_USERS, Settings};
 pub use step::Step;
 pub use used_credential::UsedCredential;

@@ -56,10 +56,12 @@ impl ServerMechanism {
         settings: &Settings,
         jaas_section: Option<&[JaasEntry]>,
     ) -> Result<Self, SaslError> {
-        let entries = jaas::entries(mechanism, settings, jaas_section)?;
+        let mut entries = jaas::entries(mechanism, settings, jaas_section)?;
         let kind = match mechanism.scram() {
             Some(algorithm) => {
                 settings::class(settings, SERVER_HANDLER, &["ScramServerCallbackHandler"])?;
+                let of_all_listeners = settings::text(settings, settings::SCRAM_USERS);
+                entries.extend(of_all_listeners.map(JaasEntry::parse).transpose()?);
                 let users = jaas::users(mechanism, &entries);
                 let (option, mark) = MARK_OF_FLAG;
                 let is_of_flag = (entries.iter()).any(|entry| entry.option(option) == Some(mark));

@@ -10,6 +10,8 @@ use crate::sasl::error::SaslError;
 pub type Settings = BTreeMap<String, String>;
 
 pub(crate) const JAAS_CONFIG: &str = "sasl.jaas.config";
+/// A JAAS entry whose users count for SCRAM on every listener, behind those of the listener's own entry.
+pub const SCRAM_USERS: &str = "sasl.scram.users";
 pub(crate) const SERVER_HANDLER: &str = "sasl.server.callback.handler.class";
 pub(crate) const CLIENT_HANDLER: &str = "sasl.client.callback.handler.class";
 pub(crate) const LOGIN_HANDLER: &str = "sasl.login.callback.handler.class";
@@ -19,6 +21,7 @@ pub(crate) const JWT_VALIDATOR: &str = "sasl.oauthbearer.jwt.validator.class";
 /// The keys that this crate acts on. Of the classes it takes those of Apache Kafka whose work it does.
 pub const KEYS: &[&str] = &[
     JAAS_CONFIG,
+    SCRAM_USERS,
     SERVER_HANDLER,
     CLIENT_HANDLER,
     LOGIN_HANDLER,

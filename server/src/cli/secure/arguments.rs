@@ -7,6 +7,7 @@ use std::fmt;
 use anyhow::{bail, ensure};
 use clap::Args;
 use highwater_config::SecurityProtocol;
+use highwater_host::text::has_placeholder;
 
 const TLS_VARIABLE: &str = "HIGHWATER_TLS";
 const SASL_VARIABLE: &str = "HIGHWATER_SASL";
@@ -143,6 +144,12 @@ impl User {
         if password.trim() != password || password.contains(char::is_control) {
             return Err(
                 "a password must not contain control characters, or begin or end with a space",
+            );
+        }
+        if has_placeholder(password) {
+            return Err(
+                "a password has a ${…} that nothing has replaced, whose literal text would let others in: write the \
+                 password itself",
             );
         }
         Ok(User {

@@ -25,7 +25,7 @@ const KAFKA_TIMING_VARIABLE: &str = "HIGHWATER_KAFKA_TIMING";
 const HEARTBEAT_INTERVAL: &str = "broker.heartbeat.interval.ms";
 
 /// The test cluster's default settings. docs/test-cluster.md lists the ones that differ from a broker's defaults.
-const DEFAULTS: [(&str, &str); 9] = [
+const DEFAULTS: [(&str, &str); 10] = [
     (
         "listener.security.protocol.map",
         "CLIENTS:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
@@ -34,6 +34,8 @@ const DEFAULTS: [(&str, &str); 9] = [
     ("transaction.state.log.num.partitions", "1"),
     // A test can stop all brokers but one, and go on writing.
     ("min.insync.replicas", "1"),
+    // A test that logs in to the brokers needs no further login.
+    ("http.anonymous.access", "console,registry"),
     // A leader stays where a test has put it.
     ("auto.leader.rebalance.enable", "false"),
     ("log.scrub.interval.ms", "0"),

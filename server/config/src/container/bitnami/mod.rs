@@ -8,8 +8,6 @@ mod users;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use highwater_security::sasl::Mechanism;
-
 use super::listeners::{list, listeners};
 use crate::bitnami_variables::{
     ALIASES, ALLOW_PLAINTEXT, MOUNTED_VARIABLE, PASSWORDS, STORE_PASSWORD, TLS_CLIENT_AUTH, USERS,
@@ -18,30 +16,19 @@ use crate::bitnami_variables::{
 use crate::error::{ConfigError, Findings};
 use crate::layers::Entries;
 use crate::listeners::SecurityProtocol;
-
-use crate::secret::Secret;
 use crate::security::{CLIENT_AUTH, JAAS_FILE};
 
 /// The scripts copy what is mounted in the first folder into the second.
 const MOUNTED: &str = "/bitnami/kafka/config";
 const OWN: &str = "/opt/bitnami/kafka/config";
 
-/// A SCRAM user of a new cluster: mechanism, name and password.
-pub(crate) type InitialUser = (Mechanism, String, Secret);
-
-/// What the variables give besides entries.
-#[derive(Clone, Default)]
-pub(crate) struct Outcome {
-    pub(crate) users: Vec<InitialUser>,
-    pub(crate) findings: Findings,
-}
-
 /// Adds to `entries` what the variables and the folders stand for. `file` is the node's properties file.
+/// Returns what is wrong with them.
 pub(crate) fn apply(
     entries: &mut Entries,
     environment: &BTreeMap<String, String>,
     file: Option<&Path>,
-) -> Result<Outcome, ConfigError> {
+) -> Result<Findings, ConfigError> {
     let variables = variables(environment);
     let mounted = variables
         .get(MOUNTED_VARIABLE)
@@ -52,14 +39,14 @@ pub(crate) fn apply(
         mounted,
         variables,
         entries,
-        outcome: Outcome::default(),
+        findings: Findings::default(),
     };
     image.follow_copies();
     image.stores()?;
     image.client_auth()?;
     image.logins()?;
     image.refuse_open_node();
-    Ok(image.outcome)
+    Ok(image.findings)
 }
 
 /// The variables that are not empty, with older names resolved.
@@ -80,7 +67,7 @@ struct Image<'a> {
     mounted: PathBuf,
     /// With a mounted `server.properties` the scripts add neither users nor defaults.
     has_own_file: bool,
-    outcome: Outcome,
+    findings: Findings,
 }
 
 impl Image<'_> {
@@ -155,7 +142,7 @@ impl Image<'_> {
         ] {
             if is_unmet && self.variable(name).is_some() {
                 let text = format!("{name} asks for {lack}, but no listener uses it");
-                let findings = &mut self.outcome.findings;
+                let findings = &mut self.findings;
                 if is_excused || (is_allowed == Some(true) && name != TLS_CLIENT_AUTH) {
                     findings.warnings.push(text);
                 } else {

@@ -1,11 +1,11 @@
-use highwater_security::sasl::JaasEntry;
+use highwater_security::sasl::{JaasEntry, SCRAM_USERS};
 
 use super::*;
 use crate::environment::environment_properties;
 use crate::security::JAAS_CONFIG;
 
 /// The entries and the rest that these variables give, with these files in the mounted folder.
-fn applied(variables: &str, files: &[&str]) -> Result<(Entries, Outcome), String> {
+fn applied(variables: &str, files: &[&str]) -> Result<(Entries, Findings), String> {
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("certs")).unwrap();
     for name in files {
@@ -77,7 +77,7 @@ fn each_listener_gets_the_users_of_its_role() {
         KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=OUT:SASL_PLAINTEXT,INTERNAL:SASL_PLAINTEXT,C:SASL_PLAINTEXT \
         KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL=PLAIN KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL=SCRAM-SHA-512 \
         KAFKA_CLIENT_USERS=a,b KAFKA_CLIENT_PASSWORDS=1;2 KAFKA_INTER_BROKER_PASSWORD=3 KAFKA_CONTROLLER_PASSWORD=4";
-    let (entries, outcome) = applied(variables, &[]).unwrap();
+    let (entries, _) = applied(variables, &[]).unwrap();
     let users = |scope: &str| {
         let entry =
             JaasEntry::parse(&entries[&format!("listener.name.{scope}.{JAAS_CONFIG}")]).unwrap();
@@ -92,8 +92,12 @@ fn each_listener_gets_the_users_of_its_role() {
     assert_eq!(users("c.plain"), ["controller_user4"]);
     assert!(users("out.scram-sha-256").is_empty());
     assert_eq!(entries["listener.name.c.sasl.enabled.mechanisms"], "PLAIN");
-    let stored = outcome.users.iter().map(|(_, name, _)| name);
-    assert!(stored.eq(["a", "b", "a", "b", "user"]));
+    let of_scram = JaasEntry::parse(&entries[SCRAM_USERS]).unwrap();
+    assert!(
+        of_scram
+            .options_with("user_")
+            .eq([("a", "1"), ("b", "2"), ("user", "3")])
+    );
 
     let of_old_image =
         format!("{variables} KAFKA_JAVA_SECURITY_AUTH_LOGIN_CONFIG={OWN}/kafka_jaas.conf");
@@ -124,6 +128,7 @@ fn a_variable_that_cannot_take_effect_is_named() {
             "KAFKA_CLIENT_USERS=a,b KAFKA_CLIENT_PASSWORDS=1",
             PASSWORDS,
         ),
+        (sasl, "KAFKA_CLIENT_PASSWORDS=${PW}", PASSWORDS),
         (open, "KAFKA_CLIENT_USERS=a", USERS),
         (open, "KAFKA_TLS_CLIENT_AUTH=required", TLS_CLIENT_AUTH),
         (open, "KAFKA_CERTIFICATE_PASSWORD=p", STORE_PASSWORD),
@@ -136,13 +141,13 @@ fn a_variable_that_cannot_take_effect_is_named() {
         ),
     ] {
         let said = applied(&format!("{listeners} {more}"), &[]);
-        let said = said.map_or_else(|error| error, |(_, it)| it.findings.refusals.concat());
+        let said = said.map_or_else(|error| error, |(_, it)| it.refusals.concat());
         assert!(said.contains(name), "{more}: {said}");
     }
     let allowed = applied(
         &format!("{open} KAFKA_CLIENT_USERS=a ALLOW_PLAINTEXT_LISTENER=yes"),
         &[],
     );
-    let findings = allowed.unwrap().1.findings;
+    let findings = allowed.unwrap().1;
     assert_eq!((findings.refusals.len(), findings.warnings.len()), (0, 1));
 }

@@ -106,7 +106,7 @@ impl Image<'_> {
                 let text = format!(
                     "{variable} asks for client certificates, but {key} does not: remove one of them"
                 );
-                self.outcome.findings.refusals.push(text);
+                self.findings.refusals.push(text);
             }
         }
         let has = |wanted| {
@@ -128,7 +128,7 @@ impl Image<'_> {
             if !self.entries.contains_key(CLIENT_AUTH)
                 && self.variable("KAFKA_CFG_ZOOKEEPER_CONNECT").is_some()
             {
-                self.outcome.findings.warnings.push(format!(
+                self.findings.warnings.push(format!(
                     "clients of SSL listeners need a certificate, because {TLS_CLIENT_AUTH} defaults to \
                      required: set it explicitly to required or none"
                 ));

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use highwater_security::sasl::{JaasEntry, Mechanism};
+use highwater_host::text::has_placeholder;
+use highwater_security::sasl::{JaasEntry, Mechanism, SCRAM_USERS};
 
 use super::{Image, OWN};
 use crate::bitnami_variables::{BROKER, CONTROLLER, PASSWORDS, Role, USERS};
@@ -69,7 +70,7 @@ impl Image<'_> {
             let text = given.map(|name| {
                 format!("{name} has no effect when a server.properties file is mounted")
             });
-            self.outcome.findings.warnings.extend(text);
+            self.findings.warnings.extend(text);
             return Ok(());
         }
         if given.is_none() && !self.has_defaults() {
@@ -77,6 +78,14 @@ impl Image<'_> {
         }
         if !listeners.is_empty() {
             self.set_default(MECHANISMS, "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512");
+        }
+        for name in [PASSWORDS, BROKER.password, CONTROLLER.password] {
+            if !listeners.is_empty() && self.variable(name).is_some_and(has_placeholder) {
+                return Err(ConfigError::Conflict(format!(
+                    "{name} has a ${{…}} that nothing has replaced, whose literal text would let others in: write the \
+                     password itself"
+                )));
+            }
         }
         let mut has_made_entry = false;
         // Set-ups name the file that older versions of the image wrote.
@@ -87,14 +96,14 @@ impl Image<'_> {
             }
         }
         // Beside JAAS entries of its own, a set-up may be for another image, which does not read these variables.
-        if has_made_entry || self.has_defaults() {
-            self.store_scram_users()?;
+        if has_made_entry || (self.has_defaults() && !listeners.is_empty()) {
+            self.add_scram_users()?;
         }
         if let Some(name) = given.filter(|_| !listeners.is_empty() && !has_made_entry) {
             let text = format!(
                 "{name} adds no user to SASL/PLAIN, because the listeners have their own JAAS entries"
             );
-            self.outcome.findings.warnings.push(text);
+            self.findings.warnings.push(text);
         }
         Ok(())
     }
@@ -147,7 +156,6 @@ impl Image<'_> {
                     ("password".to_owned(), password),
                 ]);
             }
-            // Controllers log in to each other before there is any metadata to hold a SCRAM user.
             if mechanism == Mechanism::Plain || is_of_controller {
                 options.extend(
                     users
@@ -178,26 +186,22 @@ impl Image<'_> {
             .collect()
     }
 
-    /// The scripts store these when they format, so later changes and deletions count.
-    fn store_scram_users(&mut self) -> Result<(), ConfigError> {
-        let enabled = self
-            .entries
-            .iter()
-            .filter(|(key, _)| key.ends_with(MECHANISMS));
-        let enabled: Vec<&str> = enabled.map(|(_, list)| list.as_str()).collect();
-        for mechanism in [Mechanism::ScramSha256, Mechanism::ScramSha512] {
-            // A controller stores them for brokers, whose mechanisms it may not know.
-            let is_enabled = enabled.iter().any(|list| list.contains(mechanism.name()));
-            if !is_enabled && list(self.entries, "process.roles").ne(["controller"]) {
-                continue;
-            }
-            let mut users = self.clients()?;
-            if list(self.entries, BROKER.mechanism_key).eq([mechanism.name()]) {
-                users.extend(self.own_login(&BROKER));
-            }
-            let users = users.into_iter();
-            (self.outcome.users)
-                .extend(users.map(|(user, password)| (mechanism, user, password.into())));
+    /// They are not stored in the metadata, so each start has the passwords of its own variables.
+    fn add_scram_users(&mut self) -> Result<(), ConfigError> {
+        let mut users = self.clients()?;
+        if list(self.entries, BROKER.mechanism_key).any(|it| it.starts_with("SCRAM")) {
+            users.extend(self.own_login(&BROKER));
+        }
+        if !users.is_empty() {
+            let options = Vec::from_iter(users.iter().map(|(user, _)| format!("user_{user}")));
+            let options = options
+                .iter()
+                .zip(&users)
+                .map(|(key, user)| (&**key, &*user.1));
+            self.set_default(
+                SCRAM_USERS,
+                &JaasEntry::text(Mechanism::ScramSha256, options),
+            );
         }
         Ok(())
     }

@@ -257,10 +257,7 @@ impl Cluster {
                 max_bytes_between_snapshots: u64::MAX,
                 ..shipped.quorum_settings(own)
             },
-            min_insync_replicas: crate::InitialMinIsr {
-                configured: 1,
-                is_automatic: false,
-            },
+            min_insync_replicas: Some(1),
         };
         (self.settings)(&mut settings);
         settings

@@ -86,6 +86,14 @@ impl GroupCoordinator {
         &self.config
     }
 
+    /// Replaces the retention of offsets that the coordinator was made with.
+    pub fn set_offsets_retention(&self, retention_ms: i64) {
+        self.cluster.rcu(|cluster| crate::state::Cluster {
+            offsets_retention_ms: Some(retention_ms),
+            ..crate::state::Cluster::clone(cluster)
+        });
+    }
+
     /// Sets the partition count of `__consumer_offsets`.
     pub fn set_partitions(&self, partitions: i32) {
         self.shards.set_partitions(partitions);

@@ -21,6 +21,8 @@ pub struct Cluster {
     pub topics_created_at: i64,
     /// `group.consumer.*`
     pub config: ConsumerGroupConfig,
+    /// `offsets.retention.minutes` in milliseconds, once the metadata has had its say on it.
+    pub offsets_retention_ms: Option<i64>,
 }
 
 impl Default for Cluster {
@@ -29,6 +31,7 @@ impl Default for Cluster {
             image: ClusterImage::empty(""),
             topics_created_at: -1,
             config: ConsumerGroupConfig::default(),
+            offsets_retention_ms: None,
         }
     }
 }

@@ -55,7 +55,8 @@ impl GroupShard {
                     || group.is_subscribed_to(topic)
                     || consumer_group.is_some_and(|group| group.is_subscribed_to(topic))
             };
-            let retention_ms = self.config.offsets_retention_ms;
+            let retention_ms = (self.cluster.load().offsets_retention_ms)
+                .unwrap_or(self.config.offsets_retention_ms);
             let is_empty = consumer_group.is_some_and(|group| group.is_empty());
             let left_ms = group.epoch_at_ms.filter(|_| is_empty);
             if left_ms.is_some_and(|at_ms| now.wall_ms.saturating_sub(at_ms) < retention_ms) {

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use highwater_controller::{ControllerHandle, Decision, ScramNotes};
 use highwater_error_code::ErrorCode;
-use highwater_network::RequestContext;
+use highwater_network::{Author, RequestContext};
+use highwater_replication::cluster::delegation_tokens::tokens_of_deleted_users;
 use highwater_replication::cluster::{ClusterError, ClusterImage, MetadataRecord};
 use kafka_protocol::ResponseError;
 
+use crate::api::change_log::PendingChanges;
 use crate::api::refusal::Refusal;
 use crate::node::ClusterPart;
 
@@ -16,13 +18,14 @@ use crate::node::ClusterPart;
 type RuleResult<R> = Result<(Vec<MetadataRecord>, R), ClusterError>;
 
 /// Runs `rule` on the controller's latest image, waits until its records are committed and published, and returns its
-/// response.
+/// response. The log says that the client of `ctx` has made the change.
 pub(super) async fn submit<R: Send + 'static>(
     part: &ClusterPart,
+    ctx: &RequestContext,
     rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
 ) -> Result<R, ChangeError> {
     let budget = part.metadata_budget.clone();
-    submit_admitted(part, move |image| {
+    submit_admitted(part, ctx, move |image| {
         let (records, response) = rule(image)?;
         budget.admit(image, &records).map(|()| (records, response))
     })
@@ -33,11 +36,12 @@ pub(super) async fn submit<R: Send + 'static>(
 /// memory for all, only the entries that need some are refused, and returned. So a revocation beside them takes effect.
 pub(super) async fn submit_entries<R: Send + 'static, K: Ord + Send + 'static>(
     part: &ClusterPart,
+    ctx: &RequestContext,
     rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
     entry_of: fn(&MetadataRecord) -> Option<K>,
 ) -> Result<(R, BTreeMap<K, ClusterError>), ChangeError> {
     let budget = part.metadata_budget.clone();
-    submit_admitted(part, move |image| {
+    submit_admitted(part, ctx, move |image| {
         let (mut records, response) = rule(image)?;
         let mut refused = BTreeMap::new();
         if let Err(error) = budget.admit(image, &records) {
@@ -54,17 +58,25 @@ pub(super) async fn submit_entries<R: Send + 'static, K: Ord + Send + 'static>(
     .await
 }
 
-/// [`submit`] for a rule that has asked the budget. The notes that go with its records are never refused.
+/// [`submit`] for a rule that has asked the budget. What goes with its records is never refused.
 async fn submit_admitted<R: Send + 'static>(
     part: &ClusterPart,
+    ctx: &RequestContext,
     rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
 ) -> Result<R, ChangeError> {
-    let with_notes = move |image: &ClusterImage| {
+    let author = Author::of(ctx);
+    let completed = move |image: &ClusterImage| {
         let (mut records, response) = rule(image)?;
+        records.extend(tokens_of_deleted_users(image, &records));
         records.extend(ScramNotes::for_change(image, &records));
-        Ok((records, response))
+        let changes = PendingChanges::new(author, image, &records);
+        Ok((records, (response, changes)))
     };
-    let response = commit(&part.controller, with_notes).await;
+    let committed = commit(&part.controller, completed).await;
+    let response = committed.map(|(response, changes)| {
+        changes.log_as_committed();
+        response
+    });
     part.controller.until_published().await;
     response
 }
@@ -89,6 +101,7 @@ pub(super) async fn commit<R: Send + 'static>(
 /// [`submit`] with the client's timeout. As in Kafka, a timeout of 0 or less expires before anything is submitted.
 pub(super) async fn submit_within<R: Send + 'static>(
     part: &ClusterPart,
+    ctx: &RequestContext,
     timeout_ms: i32,
     rule: impl FnOnce(&ClusterImage) -> RuleResult<R> + Send + 'static,
 ) -> Result<R, ChangeError> {
@@ -96,7 +109,7 @@ pub(super) async fn submit_within<R: Send + 'static>(
     let Ok(timeout_ms @ 1..) = u64::try_from(timeout_ms) else {
         return Err(timed_out);
     };
-    tokio::time::timeout(Duration::from_millis(timeout_ms), submit(part, rule))
+    tokio::time::timeout(Duration::from_millis(timeout_ms), submit(part, ctx, rule))
         .await
         .unwrap_or(Err(timed_out))
 }

@@ -31,6 +31,7 @@ mod replayed;
 pub mod table;
 
 // Shared by several families.
+mod change_log;
 mod cluster_nodes;
 mod config_entries;
 mod coordinator_answer;

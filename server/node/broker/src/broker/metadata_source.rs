@@ -9,7 +9,7 @@ use highwater_config::{BrokerConfig, QuorumVoter};
 use highwater_controller::metadata::{MetadataPublisher, MetadataReplica};
 use highwater_controller::{
     Controller, ControllerBackground, ControllerHandle, ControllerNode, ControllerSettings,
-    InitialMinIsr, QuorumSettings, QuorumView, replication_defaults, sweep_deleted_users,
+    QuorumSettings, QuorumView, replication_defaults, sweep_deleted_users,
 };
 use highwater_host::task;
 use highwater_peer::controller_registration::keep_registered;
@@ -60,7 +60,8 @@ impl MetadataSource {
                     directory_id,
                     ..config.quorum_settings(own)
                 },
-                min_insync_replicas: InitialMinIsr::of(config),
+                min_insync_replicas: (config.topic_defaults.get("min.insync.replicas"))
+                    .and_then(|text| text.trim().parse().ok()),
             };
             let controller = Controller::start(replica, settings, Vec::new())?;
             (controller.handle().clone(), Part::Controller(controller))

@@ -2,6 +2,7 @@
 
 mod background;
 mod components;
+mod existing_topics;
 mod initial_topics;
 mod leadership_log;
 mod listeners;

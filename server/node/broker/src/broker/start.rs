@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use highwater_config::Budget;
-use highwater_config::{BrokerConfig, DynamicConfig};
+use highwater_config::{BrokerConfig, ConfigError, DynamicConfig};
 use highwater_controller::jaas_users_features;
 use highwater_controller::metadata::notice_unchecked_acls;
 use highwater_host::clock::now_ms;
@@ -15,6 +15,7 @@ use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use highwater_peer::internal_topics::warn_of_too_few_replicas;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_peer::outranked_settings::warn_of_outranked_settings;
+use highwater_peer::stated_settings::stated_features;
 use highwater_peer::unregistered_listeners::warn_of_unregistered_listeners;
 use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::ConfigResource;
@@ -23,6 +24,7 @@ use highwater_storage::BrokerId;
 
 use super::background::Background;
 use super::components::components;
+use super::existing_topics::apply_to_existing_topics;
 use super::initial_topics::create_at_start;
 use super::listeners::BoundListeners;
 use super::membership::Membership;
@@ -159,6 +161,7 @@ impl RunningBroker {
                 running.broker.replicas.logs(),
             );
             registration.request.features.extend(jaas_users);
+            (registration.request.features).extend(stated_features(&running.broker.config));
             let failed = running.metadata.until_failed();
             let entering = async {
                 running.enter(&current, &image, registration).await?;
@@ -205,8 +208,13 @@ impl RunningBroker {
             let checked = broker.config.check_stored_restrictions(own);
             checked.map_err(|error| StartError::Security(error.to_string()))?;
         }
+        let refused = |error: ConfigError| StartError::Settings(error.to_string());
+        broker.config.check_dead_keys().map_err(refused)?;
         broker.enter(Stage::Recovering);
         broker.authorizer.on_metadata_loaded();
+        // Before retention can run under the settings that they replace.
+        let applied = apply_to_existing_topics(broker).await;
+        applied.map_err(StartError::Settings)?;
         warn_of_outranked_settings(&broker.config, &image);
         if has_crashed {
             let deleted_topics = || {

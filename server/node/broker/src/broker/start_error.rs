@@ -24,6 +24,9 @@ pub enum StartError {
     /// A key store, a JAAS entry or another setting of TLS or SASL cannot be used.
     #[error("{0}")]
     Security(String),
+    /// A setting cannot take effect in this cluster.
+    #[error("{0}")]
+    Settings(String),
     /// The node's controller has failed, the node cannot follow the cluster's metadata, or a topic of `create.topics` is refused.
     #[error("{0}")]
     MetadataSource(Arc<str>),

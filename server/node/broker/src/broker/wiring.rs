@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_config::{BrokerConfig, DynamicConfig, QuorumVoter, SecurityProtocol};
+use highwater_config::{BrokerConfig, DynamicConfig, QuorumVoter, Remembered, SecurityProtocol};
 use highwater_controller::metadata::{
     MetadataReplica, MetadataSubscriber, metadata_log_config, metadata_topic_id,
     metadata_topic_partition,
@@ -23,7 +23,7 @@ use highwater_replication::cluster::records::Endpoint;
 use highwater_replication::cluster::registration::{
     BrokerRegistrationRequest, ControllerRegistrationRequest, incarnation_id,
 };
-use highwater_replication::cluster::{ClusterImage, ConfigResource};
+use highwater_replication::cluster::{ClusterImage, ConfigResource, statements};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::record_batch::Compression;
 use highwater_storage::{BrokerEpoch, BrokerId, LogConfig, LogManager, TopicId};
@@ -213,6 +213,13 @@ pub(super) fn apply_dynamic_config(
     image: &ClusterImage,
     id: BrokerId,
 ) -> Arc<BrokerConfig> {
+    config.remember(
+        statements::kept(image).map(|(broker, key, value)| Remembered {
+            is_own: broker == id,
+            key,
+            value,
+        }),
+    );
     let entries = |resource| image.configs(&resource).cloned().unwrap_or_default();
     config.apply(
         &entries(ConfigResource::default_broker()),
@@ -234,7 +241,11 @@ pub(super) fn config_subscriber(
     let (groups, transactions) = (Arc::clone(groups), Arc::clone(transactions));
     transactions
         .set_verification_enabled(config.current().transaction_partition_verification_enable);
-    let own = [ConfigResource::default_broker(), ConfigResource::broker(id)];
+    let own = [
+        ConfigResource::default_broker(),
+        ConfigResource::broker(id),
+        statements::notes(),
+    ];
     Box::new(move |image, delta| {
         if !own
             .iter()
@@ -250,6 +261,9 @@ pub(super) fn config_subscriber(
         replicas.logs().reconfigure(now.log_manager());
         if now.replication() != before.replication() {
             replicas.configure(now.replication());
+        }
+        if now.offsets_retention_minutes != before.offsets_retention_minutes {
+            groups.set_offsets_retention(now.groups().offsets_retention_ms);
         }
         if now.consumer_groups != before.consumer_groups {
             groups.set_consumer_config(now.consumer_groups());

@@ -9,7 +9,7 @@ use highwater_diagnosis::replicas::{
 };
 use highwater_diagnosis::stored::Place;
 use highwater_diagnosis::text::clip;
-use highwater_network::RequestContext;
+use highwater_network::{Author, RequestContext};
 use highwater_replication::cluster::topic_rules::TopicRules;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage};
 use highwater_replication::runtime::condition::{Condition, Obstacle};
@@ -158,6 +158,13 @@ pub(super) fn give_up(
     }
     let partition = (broker.replicas.partition(&place.topic, place.partition)).ok()?;
     let given_up = partition.give_up(place.offset).transpose()?;
+    if let Ok(it) = &given_up {
+        let (partition, Range { start, end }) = (partition.topic_partition(), &it.offsets);
+        Author::of(ctx).log(&format!(
+            "gave up the offsets {start} to {} of {partition}",
+            end - 1
+        ));
+    }
     Some(
         given_up
             .map(|it| it.offsets)

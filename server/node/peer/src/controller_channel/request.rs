@@ -5,7 +5,7 @@ use kafka_protocol::messages::{
     AllocateProducerIdsRequest, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
     AssignReplicasToDirsRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest,
     ControllerRegistrationRequest, CreateTopicsRequest, DescribeAclsRequest, ElectLeadersRequest,
-    EnvelopeRequest,
+    EnvelopeRequest, IncrementalAlterConfigsRequest,
 };
 use kafka_protocol::protocol::Request;
 
@@ -61,8 +61,20 @@ impl ControllerRequest for CreateTopicsRequest {
 
     fn is_not_controller(response: &Self::Response) -> bool {
         let mut topics = response.topics.iter();
-        // A node only wants its topics to exist, so it also asks again when the outcome is unknown.
-        let is_unknown = |code| code == ResponseError::RequestTimedOut.code();
-        topics.any(|topic| is_not_controller(topic.error_code) || is_unknown(topic.error_code))
+        topics.any(|topic| is_to_be_repeated(topic.error_code))
     }
+}
+
+impl ControllerRequest for IncrementalAlterConfigsRequest {
+    const NAME: &'static str = "IncrementalAlterConfigs";
+
+    fn is_not_controller(response: &Self::Response) -> bool {
+        let mut resources = response.responses.iter();
+        resources.any(|resource| is_to_be_repeated(resource.error_code))
+    }
+}
+
+/// A node only wants its change to be made, so it also asks again when the outcome is unknown.
+fn is_to_be_repeated(error_code: i16) -> bool {
+    is_not_controller(error_code) || error_code == ResponseError::RequestTimedOut.code()
 }

@@ -6,7 +6,7 @@ use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
 use highwater_host::task;
-use highwater_network::RequestContext;
+use highwater_network::{Author, RequestContext};
 use highwater_replication::cluster::topic_name;
 use highwater_replication::runtime::low_watermark_wait::LowWatermarkWait;
 use highwater_replication::runtime::partition::Partition;
@@ -75,24 +75,33 @@ async fn begin_all(
             Ok((partition, asked.offset))
         }));
     }
-    let begin = |deletion: Deletion| -> Deletion {
-        let (partition, offset) = deletion?;
-        let begun = partition.begin_deleting_records(offset);
-        Ok((partition, begun.map_err(|error| error.error_code())?))
-    };
     let per_thread = asked
         .len()
         .div_ceil(MAX_THREADS)
         .max(MIN_PARTITIONS_PER_THREAD);
     let jobs = Vec::from_iter(asked.chunks(per_thread).map(|some| {
-        let some = some.to_vec();
-        task::spawn_blocking(move || Vec::from_iter(some.into_iter().map(begin)))
+        let (some, author) = (some.to_vec(), Author::of(ctx));
+        task::spawn_blocking(move || Vec::from_iter(some.into_iter().map(|it| begin(&author, it))))
     }));
     asked.clear();
     for job in jobs {
         asked.extend(job.await?);
     }
     Ok(asked)
+}
+
+fn begin(author: &Author, deletion: Deletion) -> Deletion {
+    let (partition, offset) = deletion?;
+    let start = partition.log().log_start_offset();
+    let begun = partition.begin_deleting_records(offset);
+    let offset = begun.map_err(|error| error.error_code())?;
+    if offset > start {
+        let name = partition.topic_partition();
+        author.log(&format!(
+            "deleted the records of {name} before offset {offset}"
+        ));
+    }
+    Ok((partition, offset))
 }
 
 /// Finishes the deletions that [`begin_all`] has begun. Returns the response so far, and a wait for each partition

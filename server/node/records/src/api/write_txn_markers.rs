@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use highwater_coordinator::transactions::{Answer, MarkerResult, ProducerIdAndEpoch, TxnMarker};
+use highwater_diagnosis::text::quoted;
 use highwater_host::clock;
-use highwater_network::RequestContext;
+use highwater_network::{Author, RequestContext};
 use highwater_peer::transactions::encode_ended;
 use highwater_wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -50,6 +51,17 @@ pub fn handle(
             transaction_version: entry.transaction_version.into(),
         };
         for topic in entry.topics {
+            // A coordinator's marker has a stamp, or is of transaction version 2.
+            if topic.stamp.is_none() && entry.transaction_version < 2 && !marker.is_commit {
+                let (id, name, partitions) = (
+                    entry.producer_id,
+                    quoted(&topic.name),
+                    &topic.partition_indexes,
+                );
+                Author::of(ctx).log(&format!(
+                    "aborts the transaction of producer {id} in topic {name}: {partitions:?}"
+                ));
+            }
             for (index, answer) in part.marker_writer.write_requested(marker, &topic) {
                 let position = targets.len();
                 targets.push((entry.producer_id, topic.name.clone(), index));

@@ -35,7 +35,7 @@ pub(super) async fn handle(
     }));
     let may_change = request.allow_replication_factor_change;
     let inputs = ElectionInputs::new(&part.controller, &part.broker_sessions, &part.config);
-    let submitted = submit_within(part, request.timeout_ms, move |image| {
+    let submitted = submit_within(part, ctx, request.timeout_ms, move |image| {
         inputs.decide(image, |context| {
             alter_partition_reassignments(context, &reassignments, may_change)
         })

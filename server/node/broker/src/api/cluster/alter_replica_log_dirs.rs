@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use highwater_diagnosis::text::quoted;
 use highwater_host::task;
-use highwater_network::RequestContext;
+use highwater_network::{Author, RequestContext};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::TopicPartition;
 use highwater_storage::log_manager::MoveError;
@@ -24,8 +25,8 @@ pub(super) async fn handle(
     ctx: RequestContext,
     request: AlterReplicaLogDirsRequest,
 ) -> Reply {
-    let replicas = Arc::clone(replicas);
-    match task::spawn_blocking(move || start_all(&replicas, &request)).await {
+    let (replicas, author) = (Arc::clone(replicas), Author::of(&ctx));
+    match task::spawn_blocking(move || start_all(&replicas, &author, &request)).await {
         Ok(response) => ctx.encode(&response).into(),
         Err(error) => {
             tracing::error!(%error, "failed to start moving replicas between log directories");
@@ -55,6 +56,7 @@ pub(super) fn refused(
 
 fn start_all(
     replicas: &ReplicaManager,
+    author: &Author,
     request: &AlterReplicaLogDirsRequest,
 ) -> AlterReplicaLogDirsResponse {
     // Of a partition that is named twice, the last directory counts.
@@ -80,6 +82,12 @@ fn start_all(
                 &TopicPartition::new(Arc::clone(&topic), index),
                 log_dir,
             );
+            if started.is_ok() {
+                author.log(&format!(
+                    "moves the replica of {topic}-{index} to {}",
+                    quoted(log_dir)
+                ));
+            }
             AlterReplicaLogDirPartitionResult::default()
                 .with_partition_index(index)
                 .with_error_code(started.err().map_or(0, |error| error.code()))

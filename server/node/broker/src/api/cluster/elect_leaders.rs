@@ -27,13 +27,14 @@ pub(super) async fn handle(
     ctx: &RequestContext,
     request: &ElectLeadersRequest,
 ) -> Result<ElectLeadersResponse, Refusal> {
-    let topics = elect(part, request).await?.into_iter();
+    let topics = elect(part, ctx, request).await?.into_iter();
     let results = topics.map(|topic| response_topic(part, ctx, topic));
     Ok(ElectLeadersResponse::default().with_replica_election_results(results.collect()))
 }
 
 async fn elect(
     part: &ClusterPart,
+    ctx: &RequestContext,
     request: &ElectLeadersRequest,
 ) -> Result<Vec<TopicElections>, Refusal> {
     let election_type = ElectionType::from_id(request.election_type)?;
@@ -57,7 +58,7 @@ async fn elect(
     }
     let inputs = ElectionInputs::new(&part.controller, &part.broker_sessions, &part.config);
     let sessions = Arc::clone(&part.broker_sessions);
-    let submitted = submit_within(part, timeout_ms, move |image| {
+    let submitted = submit_within(part, ctx, timeout_ms, move |image| {
         inputs.decide(image, |context| {
             sessions.log_ends().with(image, |recovery| {
                 elect_leaders(context, recovery, election_type, partitions.as_deref())

@@ -5,7 +5,7 @@ use std::time::Duration;
 use highwater_config::QuorumVoter;
 use highwater_controller::{VoterChange, VoterChangeError};
 use highwater_error_code::ErrorCode;
-use highwater_network::RequestContext;
+use highwater_network::{Author, RequestContext};
 use highwater_wire::messages::{AddRaftVoterRequest, AddRaftVoterResponse};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
@@ -95,8 +95,14 @@ async fn submit(
         (None, _) => Err(VoterChangeError::NotLeader),
         (_, Err(error)) => Err(error),
         (Some(server), Ok(change)) => {
-            let requested = server.change_voters(change, timeout, ack_when_committed);
-            requested.await
+            let what = match &change {
+                VoterChange::Add { voter, .. } => format!("added voter {}", voter.id),
+                VoterChange::Remove { id, .. } => format!("removed voter {id}"),
+            };
+            let changed = server
+                .change_voters(change, timeout, ack_when_committed)
+                .await;
+            changed.inspect(|()| Author::of(ctx).log(&what))
         }
     };
     outcome.map_err(|error| {

@@ -12,12 +12,12 @@ use crate::node::ClusterPart;
 
 pub(super) async fn handle(
     part: &ClusterPart,
-    _: &RequestContext,
+    ctx: &RequestContext,
     request: &UnregisterBrokerRequest,
 ) -> Result<UnregisterBrokerResponse, Refusal> {
     let id = BrokerId(request.broker_id.0);
     let inputs = ElectionInputs::new(&part.controller, &part.broker_sessions, &part.config);
-    let submitted = submit(part, move |image| {
+    let submitted = submit(part, ctx, move |image| {
         inputs
             .decide(image, |context| unregister_broker(context, id))
             .map(|records| (records, ()))

@@ -11,11 +11,11 @@ use crate::node::ClusterPart;
 
 pub(super) async fn handle(
     part: &ClusterPart,
-    _: &RequestContext,
+    ctx: &RequestContext,
     request: &UnregisterControllerRequest,
 ) -> Result<UnregisterControllerResponse, Refusal> {
     let (own, id) = (part.controller.broker_id().0, request.controller_id);
-    let submitted = submit(part, move |image| {
+    let submitted = submit(part, ctx, move |image| {
         let record = unregister_controller(image, own, id)?;
         let was_registered = record.is_some();
         Ok((Vec::from_iter(record), was_registered))

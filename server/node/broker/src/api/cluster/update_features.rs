@@ -22,7 +22,7 @@ pub(super) async fn handle(
     ctx: &RequestContext,
     request: &UpdateFeaturesRequest,
 ) -> Result<UpdateFeaturesResponse, Refusal> {
-    let (code, message) = outcome(ctx, update(part, ctx.api_version, request).await.err());
+    let (code, message) = outcome(ctx, update(part, ctx, request).await.err());
     // From version 2 on they are not sent.
     let results = request
         .feature_updates
@@ -41,7 +41,7 @@ pub(super) async fn handle(
 
 async fn update(
     part: &ClusterPart,
-    api_version: i16,
+    ctx: &RequestContext,
     request: &UpdateFeaturesRequest,
 ) -> Result<(), Refusal> {
     let mut updates: Vec<FeatureUpdate> = request
@@ -50,7 +50,7 @@ async fn update(
         .map(|update| FeatureUpdate {
             name: update.feature.to_string(),
             level: update.max_version_level,
-            upgrade_type: if api_version >= UPGRADE_TYPE_FROM {
+            upgrade_type: if ctx.api_version >= UPGRADE_TYPE_FROM {
                 UpgradeType::from_id(update.upgrade_type)
             } else if update.allow_downgrade {
                 UpgradeType::SafeDowngrade
@@ -65,7 +65,7 @@ async fn update(
     let quorum = part.controller.quorum();
     let node_id = quorum.node_id();
     let voters = quorum.voter_ids();
-    let submitted = submit_within(part, request.timeout_ms, move |image| {
+    let submitted = submit_within(part, ctx, request.timeout_ms, move |image| {
         kraft_version::screen_updates(&config, image, &mut updates)?;
         let supported = supported_features();
         let controllers = ControllerFeatures {

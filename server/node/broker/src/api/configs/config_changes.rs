@@ -105,7 +105,7 @@ pub(super) async fn alter_configs(
             Err(refusal) => refusals[place] = Some(refusal),
         }
     }
-    let decided = submit(part, checked, validate_only).await;
+    let decided = submit(part, ctx, checked, validate_only).await;
     for (place, refusal) in places.into_iter().zip(decided) {
         refusals[place] = refusal;
     }
@@ -131,6 +131,7 @@ pub(super) fn repeated_resources(changes: &[ResourceChange]) -> HashSet<(i8, Str
 
 async fn submit(
     part: &ClusterPart,
+    ctx: &RequestContext,
     changes: Vec<Checked>,
     validate_only: bool,
 ) -> Vec<Option<Refusal>> {
@@ -141,7 +142,7 @@ async fn submit(
     let voters = part.controller.quorum().voter_ids();
     let rules = ServerConfigRules::new(part.config.clone()).with_voters(voters);
     let defaults = replication_defaults(&part.config.current());
-    let submitted = metadata_change::submit(part, move |image| {
+    let submitted = metadata_change::submit(part, ctx, move |image| {
         let mut records = Vec::new();
         let refusals = Vec::from_iter(changes.iter().map(|change| {
             let changed = match change {

@@ -65,8 +65,8 @@ pub(super) fn alter(
     let log = || {
         for (logger, level) in &changes {
             let to = level.map_or("the level of its parent logger", |level| level.0);
-            let principal = ctx.session.principal();
-            tracing::warn!(logger, to, principal, "changing a log level");
+            let (principal, host) = (ctx.session.principal(), ctx.peer.ip().to_canonical());
+            tracing::warn!(logger, to, principal, %host, "changing a log level");
         }
     };
     // The change may itself silence these lines, or let them through.

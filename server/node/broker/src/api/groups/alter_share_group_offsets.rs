@@ -17,6 +17,7 @@ use kafka_protocol::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOff
 use uuid::Uuid;
 
 use super::access::admit;
+use super::sender::log_offsets;
 use super::share_results::{code_and_message, refusal};
 use crate::api::coordinator_answer::{owned, reply};
 use crate::node::GroupsPart;
@@ -60,7 +61,7 @@ pub(super) fn handle(
             .with_topic_id(topic_id)
     });
     let mut topics = Vec::from_iter(topics);
-    let answer = (part.groups).alter_share_offsets(&group_id, start_offsets);
+    let answer = (part.groups).alter_share_offsets(&group_id, start_offsets.clone());
     reply(ctx, answer, move |ctx, results| {
         let results = match results {
             Ok(results) => results,
@@ -80,6 +81,17 @@ pub(super) fn handle(
                 }
             }
         }
+        let set = topics.iter().flat_map(|topic| {
+            let done = topic.partitions.iter().filter(|it| it.error_code == 0);
+            done.filter_map(|it| {
+                let offset = start_offsets.get(&(topic.topic_id, it.partition_index))?;
+                Some(format!(
+                    "{}-{}={offset}",
+                    &*topic.topic_name, it.partition_index
+                ))
+            })
+        });
+        log_offsets(ctx, "set", &group_id, set);
         ctx.encode(&AlterShareGroupOffsetsResponse::default().with_responses(topics))
     })
 }

@@ -3,8 +3,9 @@
 use std::collections::HashSet;
 
 use highwater_controller::authorizer::Resource;
+use highwater_diagnosis::text::quoted;
 use highwater_groups::runtime::Answer;
-use highwater_network::RequestContext;
+use highwater_network::{Author, RequestContext};
 use highwater_wire::messages::delete_groups_response::DeletableGroupResult;
 use highwater_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 use highwater_wire::{Reply, ResponseBody};
@@ -41,6 +42,13 @@ pub(super) fn handle(
 }
 
 fn respond(ctx: &RequestContext, names: Vec<StrBytes>, results: Vec<GroupResult>) -> ResponseBody {
+    for (name, _) in names
+        .iter()
+        .zip(&results)
+        .filter(|(_, result)| result.is_ok())
+    {
+        Author::of(ctx).log(&format!("deleted group {}", quoted(name)));
+    }
     let results = names
         .into_iter()
         .zip(results)

@@ -13,6 +13,7 @@ use kafka_protocol::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupO
 use uuid::Uuid;
 
 use super::access::admit;
+use super::sender::log_offsets;
 use super::share_results::{code_and_message, refusal};
 use crate::api::coordinator_answer::{owned, reply};
 use crate::node::GroupsPart;
@@ -60,7 +61,15 @@ pub(super) fn handle(
                 .with_error_code(code)
                 .with_error_message(message)
         });
-        ctx.encode(&DeleteShareGroupOffsetsResponse::default().with_responses(topics.collect()))
+        let topics = Vec::from_iter(topics);
+        let deleted = topics.iter().filter(|topic| topic.error_code == 0);
+        log_offsets(
+            ctx,
+            "deleted",
+            &group_id,
+            deleted.map(|it| it.topic_name.to_string()),
+        );
+        ctx.encode(&DeleteShareGroupOffsetsResponse::default().with_responses(topics))
     })
 }
 

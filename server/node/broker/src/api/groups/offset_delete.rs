@@ -14,7 +14,7 @@ use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 use uuid::Uuid;
 
 use super::commit_results::Results;
-use super::sender::Sender;
+use super::sender::{Sender, log_offsets};
 use crate::api::coordinator_answer::{owned, reply};
 use crate::node::GroupsPart;
 
@@ -50,7 +50,14 @@ pub(super) fn handle(
         }
     }
     let answer = part.groups.delete_offsets(&request.group_id, &partitions);
+    let group_id = owned(&request.group_id);
     reply(ctx, answer, move |ctx, outcome| {
+        let deleted = partitions
+            .iter()
+            .zip(outcome.iter().flatten())
+            .filter(|(_, result)| result.is_ok());
+        let deleted = deleted.map(|((topic, partition), _)| format!("{topic}-{partition}"));
+        log_offsets(ctx, "deleted", &group_id, deleted);
         respond(ctx, &sender, results, &partitions, outcome)
     })
 }

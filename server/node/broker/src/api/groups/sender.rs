@@ -7,7 +7,7 @@ use highwater_diagnosis::groups::{GroupEvent, member_key};
 use highwater_diagnosis::text::{clip, quoted};
 use highwater_diagnosis::{About, What};
 use highwater_groups::state::{CommitOutcome, CommitRequest, ConsumerHeartbeat, Refusal};
-use highwater_network::RequestContext;
+use highwater_network::{Author, RequestContext};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
@@ -132,6 +132,12 @@ pub(super) fn note_commit(ctx: &RequestContext, commit: &CommitRequest, outcome:
         let reason = "the group has members, and this client is not one of them";
         ctx.record(about(), What::Group(GroupEvent::CommitFromOutside), reason);
     } else if outcome.is_ok() && (known.compare_exchange(0, !as_member, Relaxed, Relaxed)).is_ok() {
+        // This is how tools reset a group. A consumer without membership gets the line once too.
+        let offsets = commit
+            .offsets
+            .iter()
+            .map(|it| format!("{}-{}={}", it.topic, it.partition, it.offset));
+        log_offsets(ctx, "set", &commit.group_id, offsets);
         for offset in commit.offsets.iter().take(MAX_PARTITIONS) {
             let event = GroupEvent::CommitsAlone {
                 partition: offset.partition,
@@ -139,6 +145,22 @@ pub(super) fn note_commit(ctx: &RequestContext, commit: &CommitRequest, outcome:
             };
             ctx.record(about().and_topic(&offset.topic), What::Group(event), "");
         }
+    }
+}
+
+/// Logs that a client has `changed` the offsets of a group, if there are any `details`.
+pub(super) fn log_offsets(
+    ctx: &RequestContext,
+    changed: &str,
+    group_id: &str,
+    details: impl Iterator<Item = String>,
+) {
+    let details = Vec::from_iter(details).join(", ");
+    if !details.is_empty() {
+        Author::of(ctx).log(&format!(
+            "{changed} offsets of group {}: {details}",
+            quoted(&clip(group_id))
+        ));
     }
 }
 

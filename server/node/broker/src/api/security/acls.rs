@@ -119,7 +119,7 @@ pub(super) async fn create(
     request: &CreateAclsRequest,
 ) -> Result<CreateAclsResponse, Refusal> {
     let wanted: Vec<Acl> = request.creations.iter().map(acl).collect();
-    let submitted = submit(part, move |image| {
+    let submitted = submit(part, ctx, move |image| {
         create_acls(image.acls(), &wanted, random::uuid)
     });
     let results = submitted.await?;
@@ -181,7 +181,7 @@ pub(super) async fn delete(
     request: &DeleteAclsRequest,
 ) -> Result<DeleteAclsResponse, Refusal> {
     let filters = Vec::from_iter(request.filters.iter().map(|wire| filter!(wire)));
-    let submitted = submit(part, move |image| delete_acls(image.acls(), &filters));
+    let submitted = submit(part, ctx, move |image| delete_acls(image.acls(), &filters));
     let results = submitted.await?.into_iter().map(|result| match result {
         Ok(acls) => deleted((0, None)).with_matching_acls(acls.into_iter().map(matching).collect()),
         Err(error) => deleted(outcome(ctx, Some(error))),

@@ -67,6 +67,7 @@ pub(super) async fn alter(
     let validate_only = request.validate_only;
     let submitted = submit_entries(
         part,
+        ctx,
         move |image| {
             let decided = alter_client_quotas(image.client_quotas(), &changes);
             unless_validating(validate_only, decided)

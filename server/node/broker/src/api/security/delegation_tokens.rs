@@ -1,8 +1,8 @@
 //! CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken and DescribeDelegationToken (KIP-48, KIP-373).
 
 use highwater_config::Secret;
-use highwater_controller::Decision;
 use highwater_error_code::ErrorCode;
+use highwater_host::clock;
 use highwater_network::{ANONYMOUS, Proof, RequestContext};
 use highwater_replication::cluster::acls::{Operation, ResourceType};
 use highwater_replication::cluster::delegation_tokens::{
@@ -21,6 +21,7 @@ use kafka_protocol::messages::*;
 use kafka_protocol::protocol::StrBytes;
 
 use crate::api::coordinator_answer::text;
+use crate::api::metadata_change;
 use crate::api::refusal::{Refusable, Refusal, refused_with};
 use crate::node::ClusterPart;
 
@@ -62,23 +63,18 @@ fn type_and_name(principal: &str) -> (StrBytes, StrBytes) {
 /// Runs `rule` on the controller's latest image and time, and waits until its record is published.
 async fn submit<R: Send + 'static>(
     part: &ClusterPart,
+    ctx: &RequestContext,
     rule: impl FnOnce(&ClusterImage, i64) -> Result<(MetadataRecord, R), TokenError> + Send + 'static,
 ) -> Result<R, ResponseError> {
-    let budget = part.metadata_budget.clone();
-    let submitted = part.controller.commit(move |image, now_ms| {
-        let decided = rule(image, now_ms).map_err(|error| error.error_code());
-        let decided = decided.and_then(|(record, response)| {
-            let (records, response) = (vec![record], Ok(response));
-            let admitted = budget
-                .admit(image, &records)
-                .map_err(|error| error.error_code());
-            admitted.map(|()| Decision { records, response })
-        });
-        decided.unwrap_or_else(|error| Decision::unchanged(Err(error)))
+    let submitted = metadata_change::submit(part, ctx, move |image| {
+        Ok(match rule(image, clock::now_ms()) {
+            Ok((record, response)) => (vec![record], Ok(response)),
+            Err(error) => (Vec::new(), Err(error.error_code())),
+        })
     });
-    let response = submitted.await.map_err(|error| error.error_code())?;
-    part.controller.until_published().await;
-    response
+    submitted
+        .await
+        .map_err(|error| Refusal::from(error).error)?
 }
 
 pub(super) async fn create(
@@ -99,7 +95,7 @@ pub(super) async fn create(
     let response = naming(&token.owner, &token.requester, ctx.api_version);
     let created = async {
         let (secret, times) = settings(part)?;
-        let token = submit(part, move |_, now_ms| {
+        let token = submit(part, ctx, move |_, now_ms| {
             create_token(token, times, now_ms).map(|record| (record.clone().into(), record))
         });
         token
@@ -202,7 +198,7 @@ async fn change_expiry(
         .cloned();
     let principal = ctx.session.principal().to_owned();
     // Also without an id: only the active controller knows that there is no such token.
-    submit(part, move |image, now_ms| {
+    submit(part, ctx, move |image, now_ms| {
         let token = id.and_then(|id| image.delegation_token(&id));
         let token = token.ok_or(TokenError::NotFound)?;
         rule(token, &principal, times, now_ms)

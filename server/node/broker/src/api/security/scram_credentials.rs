@@ -111,6 +111,7 @@ pub(super) async fn alter(
     let upsertions = request.upsertions.iter().map(record).collect();
     let submitted = submit_entries(
         part,
+        ctx,
         move |image| alter_scram_credentials(image.scram_credentials(), deletions, upsertions),
         |record| match record {
             MetadataRecord::UserScramCredential(it) => Some(it.name.clone()),

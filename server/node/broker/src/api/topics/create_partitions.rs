@@ -38,7 +38,7 @@ pub(super) async fn handle(
     );
     let validate_only = request.validate_only;
     let mut admit = mutation_quota::admitter(ctx, QUOTA_REFUSALS_FROM);
-    let submitted = submit_within(part, request.timeout_ms, move |image| {
+    let submitted = submit_within(part, ctx, request.timeout_ms, move |image| {
         let decided = create_partitions(image, &topics, &mut admit);
         unless_validating(validate_only, decided)
     });

@@ -10,7 +10,7 @@ use highwater_network::{ListenerKind, RequestContext};
 use highwater_replication::cluster::create_topics::{CreatedTopic, NewTopic, create_topics};
 use highwater_replication::cluster::lowered::Wanted;
 use highwater_replication::cluster::{
-    ClusterImage, ConfigMap, MetadataRecord, automatic_min_isr, topic_name,
+    ClusterImage, ConfigMap, MetadataRecord, automatic_factor, automatic_min_isr, topic_name,
 };
 use highwater_storage::TopicId;
 use highwater_storage::tags::WANTED_TAG;
@@ -55,18 +55,23 @@ pub(super) async fn handle(
     );
     let topics: Arc<[NewTopic]> = topics.into();
     let (requested, validate_only) = (topics.clone(), request.validate_only);
-    let defaults = topic_defaults(&part.config.current());
+    let config = Arc::clone(&part.config);
+    // No broker can join a node without a controller listener.
+    let may_grow = !config.current().controller_listeners.is_empty()
+        && !config.is_set_at_start("default.replication.factor");
     let rules = ServerConfigRules::new(part.config.clone());
     let mut admit = mutation_quota::admitter(ctx, QUOTA_REFUSALS_FROM);
     let lowered = lowered_topics(ctx, request);
-    let submitted = submit_within(part, request.timeout_ms, move |image| {
-        let new_id = &mut TopicId::random;
+    let submitted = submit_within(part, ctx, request.timeout_ms, move |image| {
+        let (defaults, new_id) = (topic_defaults(&config, image), &mut TopicId::random);
         let (mut records, results) =
             create_topics(image, &requested, defaults, &rules, new_id, &mut admit)?;
         let (requested, mut minimums) = (by_name(&requested), HashMap::new());
         for (name, result) in &results {
             if let (Some(topic), Ok(created)) = (requested.get(name.as_str()), result) {
-                records.extend(lowered.get(name).map(|wanted| wanted.note(created)));
+                let of_rule = automatic_factor::wanted(image, topic, created).filter(|_| may_grow);
+                let wanted = lowered.get(name).copied().or(of_rule);
+                records.extend(wanted.map(|wanted| wanted.note(created)));
                 let minimum = automatic_min_isr::of_new_topic(image, topic, created);
                 if let Some(MetadataRecord::Config(set)) = minimum.first() {
                     minimums.insert(name.clone(), set.clone());

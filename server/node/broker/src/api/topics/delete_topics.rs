@@ -43,7 +43,7 @@ pub(super) async fn handle(
         |topic| denial(part, ctx, topic),
     );
     let mut admit = mutation_quota::admitter(ctx, QUOTA_REFUSALS_FROM);
-    let submitted = submit_within(part, request.timeout_ms, move |image| {
+    let submitted = submit_within(part, ctx, request.timeout_ms, move |image| {
         delete_topics(image, &requested, &mut admit)
     });
     let results = submitted.await?;

@@ -1,0 +1,226 @@
+//! What brokers say of their own settings when they register, and what the controller makes of it.
+//!
+//! A statement is the name of a feature that is never finalized, so any controller accepts and stores it. What has to
+//! outlast a registration becomes a *note*: a setting of broker -5, which cannot exist.
+//!
+//! # Invariants
+//!
+//! - A setting that keeps more data than its default is noted for its broker, until that broker states another value.
+//!   A registration that leaves the setting out changes nothing.
+//! - A stated `min.insync.replicas` only raises the stored one, and never one that an operator has set at run time.
+//!   Eligible leader replicas stay: nothing is committed under the higher minimum that would not be under the lower.
+//!
+//! # Example
+//!
+//! | broker 1 registers with | its note | in effect for it, and for a broker that states nothing |
+//! |---|---|---|
+//! | `log.retention.ms=-1` | -1 | -1 |
+//! | nothing | -1 | -1 |
+//! | `log.retention.hours=1` | | one hour, and the default |
+
+use std::collections::BTreeMap;
+
+use highwater_types::BrokerId;
+
+use super::automatic_min_isr::{for_third_broker, leave_to_user, stored};
+use super::configs::config_record;
+use super::image::{ClusterImage, ConfigResource};
+use super::records::{FeatureRange, MetadataRecord};
+use super::topic_name::{SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
+use super::topic_rules::MIN_INSYNC_REPLICAS;
+
+const KEEPS_FEATURE: &str = "highwater.keeps:";
+const MIN_ISR_FEATURE: &str = "highwater.min.isr:";
+/// With a broker's id, a dot and a setting's key.
+const KEPT_NOTE: &str = "kept.";
+/// With the name of a resource whose minimum an operator has set.
+const OPERATOR_NOTE: &str = "operator.min.isr:";
+/// The brokers from which a cluster has the [automatic minimum](super::automatic_min_isr).
+const BROKERS_FOR_MINIMUM: usize = 3;
+
+/// One setting that a broker has written down.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Statement {
+    /// A setting that decides what is kept. It has no `value` if that keeps no more than the default.
+    Keeps { key: String, value: Option<String> },
+    /// The minimum ISR of an internal topic, or of all brokers if `topic` is empty.
+    MinIsr { topic: String, value: i32 },
+}
+
+impl Statement {
+    /// The feature that stands for it in a registration.
+    pub fn to_feature(&self) -> FeatureRange {
+        let name = match self {
+            Self::Keeps { key, value: None } => format!("{KEEPS_FEATURE}{key}"),
+            Self::Keeps {
+                key,
+                value: Some(value),
+            } => format!("{KEEPS_FEATURE}{key}={value}"),
+            Self::MinIsr { topic, value } => format!("{MIN_ISR_FEATURE}{topic}={value}"),
+        };
+        FeatureRange {
+            name,
+            min_supported_version: 0,
+            max_supported_version: 1,
+        }
+    }
+
+    fn of_feature(feature: &FeatureRange) -> Option<Self> {
+        if let Some(setting) = feature.name.strip_prefix(KEEPS_FEATURE) {
+            let (key, value) = setting.split_once('=').unzip();
+            return Some(Self::Keeps {
+                key: key.unwrap_or(setting).to_owned(),
+                value: value.map(str::to_owned),
+            });
+        }
+        let (topic, value) = feature
+            .name
+            .strip_prefix(MIN_ISR_FEATURE)?
+            .split_once('=')?;
+        Some(Self::MinIsr {
+            topic: topic.to_owned(),
+            value: value.parse().ok()?,
+        })
+    }
+}
+
+/// The resource that has the notes.
+pub fn notes() -> ConfigResource {
+    ConfigResource::broker(BrokerId(-5))
+}
+
+/// The noted settings: the broker that stated each, its key and its value.
+pub fn kept(image: &ClusterImage) -> impl Iterator<Item = (BrokerId, &str, &str)> {
+    let notes = image.configs(&notes()).into_iter().flat_map(|it| it.iter());
+    notes.filter_map(|(name, value)| {
+        let (id, key) = name.strip_prefix(KEPT_NOTE)?.split_once('.')?;
+        Some((BrokerId(id.parse().ok()?), key, value.as_str()))
+    })
+}
+
+/// The records that go with the registration of broker `id`, which has these `features`.
+pub(super) fn on_registration(
+    image: &ClusterImage,
+    id: BrokerId,
+    features: &[FeatureRange],
+) -> Vec<MetadataRecord> {
+    let mut brokers = registered(image);
+    brokers.insert(id, statements(features));
+    records(image, &brokers, None)
+}
+
+/// The records of a controller that becomes active with its `own_min_isr`. The one before may have been of a release
+/// that ignores statements.
+pub fn on_activation(image: &ClusterImage, own_min_isr: Option<i32>) -> Vec<MetadataRecord> {
+    records(image, &registered(image), own_min_isr)
+}
+
+/// The record that keeps statements from the minimum of `resource`, which an operator is setting.
+pub(super) fn leave_to_operator(
+    image: &ClusterImage,
+    resource: &ConfigResource,
+) -> Option<MetadataRecord> {
+    let is_due = resources_with_minimum().contains(resource) && !is_operators(image, resource);
+    is_due.then(|| config_record(&notes(), &operator_note(resource), Some("true".to_owned())))
+}
+
+type Brokers = BTreeMap<BrokerId, Vec<Statement>>;
+
+fn statements(features: &[FeatureRange]) -> Vec<Statement> {
+    features.iter().filter_map(Statement::of_feature).collect()
+}
+
+fn registered(image: &ClusterImage) -> Brokers {
+    let brokers = image.brokers().iter();
+    brokers
+        .map(|(id, it)| (*id, statements(&it.features)))
+        .collect()
+}
+
+fn resources_with_minimum() -> [ConfigResource; 3] {
+    [
+        ConfigResource::default_broker(),
+        ConfigResource::topic(TRANSACTION_STATE_TOPIC),
+        ConfigResource::topic(SHARE_GROUP_STATE_TOPIC),
+    ]
+}
+
+fn operator_note(resource: &ConfigResource) -> String {
+    format!("{OPERATOR_NOTE}{}", resource.name)
+}
+
+fn is_operators(image: &ClusterImage, resource: &ConfigResource) -> bool {
+    (image.configs(&notes())).is_some_and(|notes| notes.contains_key(&operator_note(resource)))
+}
+
+fn records(
+    image: &ClusterImage,
+    brokers: &Brokers,
+    of_controller: Option<i32>,
+) -> Vec<MetadataRecord> {
+    let mut records = kept_notes(image, brokers);
+    for resource in resources_with_minimum() {
+        let is_of_cluster = resource == ConfigResource::default_broker();
+        let of_brokers = Vec::from_iter(brokers.values().filter_map(|stated| {
+            stated.iter().find_map(|statement| match statement {
+                Statement::MinIsr { topic, value } if *topic == *resource.name => Some(*value),
+                _ => None,
+            })
+        }));
+        let of_controller = of_controller.filter(|_| is_of_cluster);
+        match of_brokers.iter().copied().chain(of_controller).max() {
+            Some(highest @ 2..) => records.extend(raise(image, &resource, highest)),
+            // Brokers that all ask for 1 keep it.
+            _ if is_of_cluster
+                && brokers.len() >= BROKERS_FOR_MINIMUM
+                && of_brokers.len() < brokers.len() =>
+            {
+                records.extend(for_third_broker(image));
+            }
+            _ => {}
+        }
+    }
+    records
+}
+
+/// The records that make `value` the minimum of `resource`, unless that is higher or an operator's.
+fn raise(image: &ClusterImage, resource: &ConfigResource, value: i32) -> Vec<MetadataRecord> {
+    let now = stored(image, resource).and_then(|text| text.trim().parse::<i32>().ok());
+    let Some(now) = now.filter(|now| *now <= value && !is_operators(image, resource)) else {
+        return Vec::new();
+    };
+    let raised = (now < value)
+        .then(|| config_record(resource, MIN_INSYNC_REPLICAS, Some(value.to_string())));
+    raised
+        .into_iter()
+        .chain(leave_to_user(image, resource))
+        .collect()
+}
+
+/// The changes of the notes on what is kept. Those of a broker that is gone last until another states their key.
+fn kept_notes(image: &ClusterImage, brokers: &Brokers) -> Vec<MetadataRecord> {
+    let before = BTreeMap::from_iter(kept(image).map(|(id, key, value)| ((id, key), value)));
+    let mut after = BTreeMap::new();
+    for (id, stated) in brokers {
+        for statement in stated {
+            if let Statement::Keeps { key, value } = statement {
+                let of_former =
+                    (before.keys()).filter(|it| it.1 == key && !brokers.contains_key(&it.0));
+                after.extend(of_former.map(|note| (*note, None)));
+                after.insert((*id, key.as_str()), value.as_deref());
+            }
+        }
+    }
+    let changed = after
+        .into_iter()
+        .filter(|(note, value)| before.get(note) != value.as_ref());
+    changed
+        .map(|((id, key), value)| {
+            config_record(
+                &notes(),
+                &format!("{KEPT_NOTE}{id}.{key}"),
+                value.map(str::to_owned),
+            )
+        })
+        .collect()
+}

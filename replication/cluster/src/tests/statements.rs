@@ -1,0 +1,134 @@
+//! What becomes of the settings that brokers state when they register.
+
+use super::super::automatic_min_isr::of_new_cluster;
+use super::super::configs::{ConfigOperation, config_record, incremental_alter_configs};
+use super::super::records::UnregisterBrokerRecord;
+use super::super::registration::{register_broker, registration_record};
+use super::super::statements::{Statement, kept, on_activation};
+use super::super::topic_rules::MIN_INSYNC_REPLICAS;
+use super::*;
+
+const RETENTION: &str = "log.retention.ms";
+
+fn keeps(value: Option<&str>) -> Statement {
+    Statement::Keeps {
+        key: RETENTION.to_owned(),
+        value: value.map(str::to_owned),
+    }
+}
+
+fn minimum(value: i32) -> Statement {
+    let topic = String::new();
+    Statement::MinIsr { topic, value }
+}
+
+/// The cluster after a new run of broker `id` has registered.
+fn started(image: &ClusterImage, id: i32, stated: &[Statement]) -> ClusterImage {
+    let mut request = registration::request(id);
+    request.incarnation_id = Uuid::from_u128(image.offset() as u128);
+    request.previous_broker_epoch = image.broker(BrokerId(id)).map(|it| it.epoch);
+    request
+        .features
+        .extend(stated.iter().map(Statement::to_feature));
+    let later_ms = 1_000_000;
+    let registered = register_broker(image, &RULES, &liveness::idle(image), request, later_ms);
+    apply(image, &registered.expect("registered").0)
+}
+
+fn remembered(image: &ClusterImage) -> Vec<(i32, &str)> {
+    kept(image).map(|(id, _, value)| (id.0, value)).collect()
+}
+
+fn with_minimum(value: &str) -> ClusterImage {
+    let all_brokers = ConfigResource::default_broker();
+    let record = config_record(&all_brokers, MIN_INSYNC_REPLICAS, Some(value.to_owned()));
+    apply(&cluster_of(&[]), &[record])
+}
+
+fn min_isr(image: &ClusterImage) -> &str {
+    &image
+        .configs(&ConfigResource::default_broker())
+        .expect("set")[MIN_INSYNC_REPLICAS]
+}
+
+#[test]
+fn a_value_is_remembered_until_its_broker_states_another() {
+    let image = started(&cluster_of(&[]), 1, &[keeps(Some("-1"))]);
+    let image = started(&started(&image, 1, &[]), 2, &[keeps(None)]);
+    assert_eq!(remembered(&image), [(1, "-1")]);
+    assert_eq!(
+        remembered(&started(&image, 1, &[keeps(Some(""))])),
+        [(1, "")]
+    );
+    assert_eq!(remembered(&started(&image, 1, &[keeps(None)])), []);
+}
+
+#[test]
+fn the_value_of_a_broker_that_is_gone_lasts_until_another_states_one() {
+    let image = started(&cluster_of(&[]), 1, &[keeps(Some("-1"))]);
+    let gone = UnregisterBrokerRecord {
+        broker_id: 1,
+        broker_epoch: image.broker(BrokerId(1)).expect("registered").epoch.0,
+    };
+    let image = started(&apply(&image, &[gone.into()]), 2, &[]);
+    assert_eq!(remembered(&image), [(1, "-1")]);
+    assert_eq!(remembered(&started(&image, 2, &[keeps(None)])), []);
+}
+
+#[test]
+fn a_stated_minimum_only_raises_one_that_is_no_operators() {
+    let raised = started(&with_minimum("1"), 1, &[minimum(3)]);
+    assert_eq!(min_isr(&raised), "3");
+    assert_eq!(min_isr(&started(&raised, 1, &[minimum(2)])), "3");
+    let lowering = [(
+        MIN_INSYNC_REPLICAS.to_owned(),
+        ConfigOperation::Set("1".to_owned()),
+    )];
+    let all_brokers = ConfigResource::default_broker();
+    let lowered = incremental_alter_configs(&raised, &all_brokers, &lowering, &TestRules);
+    let lowered = apply(&raised, &lowered.expect("accepted"));
+    assert_eq!(min_isr(&started(&lowered, 1, &[minimum(3)])), "1");
+    assert_eq!(on_activation(&lowered, Some(3)), []);
+}
+
+#[test]
+fn the_automatic_minimum_stays_at_one_only_if_all_brokers_ask_for_that() {
+    let new = apply(&cluster_of(&[]), &of_new_cluster());
+    let two = started(&started(&new, 1, &[minimum(1)]), 2, &[minimum(1)]);
+    assert_eq!(min_isr(&started(&two, 3, &[minimum(1)])), "1");
+    assert_eq!(min_isr(&started(&two, 3, &[])), "2");
+}
+
+#[test]
+fn raising_the_minimum_keeps_the_eligible_leader_replicas() {
+    let image = with_broker(&with_broker(&with_minimum("1"), 1), 2);
+    let leaderless = fence(&fence(&with_replicas(&image, "t", &[&[1, 2]], &[]), 2), 1);
+    let raised = started(&leaderless, 2, &[minimum(2)]);
+    assert_eq!(min_isr(&raised), "2");
+    assert_eq!(
+        partition(&raised).eligible_leader_replicas,
+        broker_ids(&[1])
+    );
+    assert_invariants(&raised);
+}
+
+#[test]
+fn a_controller_takes_up_what_its_predecessor_has_ignored() {
+    let mut request = registration::request(1);
+    let stated = [keeps(Some("-1")), minimum(2)];
+    request
+        .features
+        .extend(stated.iter().map(Statement::to_feature));
+    let ignored = registration_record(request, highwater_types::BrokerEpoch(9), None);
+    let image = apply(&with_minimum("1"), &[ignored.into()]);
+    let image = apply(&image, &on_activation(&image, None));
+    assert_eq!(
+        (remembered(&image), min_isr(&image)),
+        (vec![(1, "-1")], "2")
+    );
+    assert_eq!(on_activation(&image, None), []);
+    assert_eq!(
+        min_isr(&apply(&image, &on_activation(&image, Some(3)))),
+        "3"
+    );
+}

@@ -15,7 +15,7 @@ from pathlib import Path
 from confluent_kafka import Producer
 
 from commands import step
-from machines import Machine, make_network
+from machines import NAMES, Machine, make_network
 from nodes import get, until
 from records import Writer, in_sync, read, write
 
@@ -23,9 +23,22 @@ ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/production.md").read_text()
 RECOVERY = (ROOT / "docs/recovery.md").read_text()
 UPGRADES = (ROOT / "docs/upgrades.md").read_text()
-CLIENT = {"bootstrap.servers": "one:9092,two:9092,three:9092", "log_level": 2}
-SERVER = "--bootstrap-server one:9092"
+NODE = (ROOT / "examples/secure-node.properties").read_text()
+PASSWORD = "first-secret"  # noqa: S105
+# `follow` adds the CA.
+CLIENT = {
+    "bootstrap.servers": "one:9092,two:9092,three:9092",
+    "log_level": 2,
+    "security.protocol": "SASL_SSL",
+    "sasl.mechanism": "SCRAM-SHA-256",
+    "sasl.username": "admin",
+    "sasl.password": PASSWORD,
+}
 SETTINGS = "etc/highwater/server.properties"
+
+
+def with_own_names(text: str) -> str:
+    return re.sub(r"kafka(\d)\.example\.org", lambda host: NAMES[int(host[1]) - 1], text)
 
 
 def blocks(text: str, language: str = "sh") -> list[str]:
@@ -50,9 +63,10 @@ def run_as_shown(machine: Machine, script: str, page: str) -> None:
 
 
 def settings(machine: Machine) -> str:
-    text = blocks(PAGE, "properties")[0].replace("node.id=1", f"node.id={machine.number}")
-    text = text.replace("//one:", f"//{machine.name}:")
-    return text if machine.number <= 3 else re.sub(r",controller$|,CONTROLLER://.*", "", text, flags=re.MULTILINE)
+    text = with_own_names(NODE).replace("node.id=1", f"node.id={machine.number}")
+    text = text.replace("//one:", f"//{machine.name}:").replace("/one.pem", f"/{machine.name}.pem")
+    text = text.replace("super.users=", "super.users=User:CN=four;")
+    return text if machine.number <= 3 else re.sub(r",controller$|,CONTROLLER://[^,]*", "", text, flags=re.MULTILINE)
 
 
 def until_caught_up(machines: Sequence[Machine]) -> None:
@@ -64,22 +78,30 @@ def until_caught_up(machines: Sequence[Machine]) -> None:
         assert machine.run("systemctl start highwater && systemctl is-active highwater") == "active\n"
 
 
-def install(machines: Sequence[Machine], binary: str, cluster_id: str) -> None:
-    prepare, start, _ = commands("With systemd")
+def install(machines: Sequence[Machine], binary: str, cluster_id: str, certs: Path) -> None:
+    _, prepare, start, _ = commands("With systemd")
+    admin = with_own_names(blocks(PAGE, "properties")[0]).replace("PASSWORD", PASSWORD)
     for machine in machines:
-        shutil.copy(binary, machine.root / "root/highwater")
-        shutil.copytree(ROOT / "docker/systemd", machine.root / "root/docker/systemd")
+        home = machine.root / "root"
+        shutil.copy(binary, home / "highwater")
+        shutil.copytree(ROOT / "docker/systemd", home / "docker/systemd")
+        for folder in ("certs", "examples"):
+            (home / folder).mkdir()
+        for name in ("ca", machine.name):
+            shutil.copy(certs / f"{name}.pem", home / "certs")
+        (home / "examples/secure-node.properties").write_text(settings(machine))
+        (home / "admin.properties").write_text(admin)
         machine.run(prepare)
-        (machine.root / SETTINGS).write_text(settings(machine))
-        machine.run(f"ID={cluster_id}\n{start}")
+        machine.run(f"ID={cluster_id} PASSWORD={PASSWORD}\n{start}")
     until_caught_up(machines)
     for machine in machines:
         assert "cannot reach the listener" not in machine.log()
+        assert [get(f"http://{machine.name}:9644{path}")[0] for path in ("/metrics", "/")] == [200, 403]
 
 
 def bind_to_own_name(machine: Machine) -> None:
     """The mistake that the page warns of, made by root in a terminal."""
-    overrides = f"--override listeners=PLAINTEXT://{machine.name}:9092,CONTROLLER://127.0.0.1:9093"
+    overrides = f"--override listeners=CLIENT://{machine.name}:9092,CONTROLLER://127.0.0.1:9093,INTERNAL://:9094"
     machine.run(f"""
         systemctl stop highwater
         highwater start /{SETTINGS} {overrides} --override http.listeners={machine.name}:9644 &>by-hand &
@@ -89,7 +111,7 @@ def bind_to_own_name(machine: Machine) -> None:
         systemctl start highwater""")
     log = (machine.root / "root/by-hand").read_text()
     mapped = f"it listens on loopback, because this machine maps the name {machine.name} to 127.0.1.1"
-    assert f"the listener PLAINTEXT: {mapped}" in log, log
+    assert f"the listener CLIENT: {mapped}" in log, log
     assert f"the HTTP port: {mapped}" in log, log
     assert "CONTROLLER: it listens on loopback (127.0.0.1:9093), but a controller is on one" in log, log
     until_caught_up([machine])
@@ -142,13 +164,16 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
     step("install")
     shutil.copy(binary, one.root / "root/highwater")
     cluster_id = one.run("./highwater storage random-uuid").strip()
-    install(machines[:3], binary, cluster_id)
+    one.run(with_own_names(commands("With systemd")[0]).strip() + " --host four\nmv certs safe")
+    certs = one.root / "root/safe"
+    CLIENT["ssl.ca.location"] = str(certs / "ca.pem")
+    install(machines[:3], binary, cluster_id, certs)
     run_as_shown(one, commands("With systemd")[-1], PAGE)
     for topic in ("orders", "numbers"):
-        one.run(f"highwater topics {SERVER} --create --topic {topic} --partitions 12")
+        one.run(f"highwater topics --create --topic {topic} --partitions 12")
     write(Producer(CLIENT), [("orders", str(key), b"") for key in range(1200)])
     before = orders()
-    group = f"highwater consumer-groups {SERVER} --group billing"
+    group = f"highwater consumer-groups --group billing"
     one.run(f"{group} --reset-offsets --topic orders --to-latest --execute")
     offsets = one.run(f"{group} --describe")
     assert "orders" in offsets
@@ -157,7 +182,7 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
     writer = Writer(CLIENT, "numbers")
     bind_to_own_name(machines[1])
     upgrade(machines[:3])
-    install([four], binary, cluster_id)
+    install([four], binary, cluster_id, certs)
     one.run(*commands("Sync time"))
     one.run(*commands("Add a broker"))
     assert any(1 not in isr for isr in in_sync(CLIENT, "orders"))
@@ -176,7 +201,7 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
     printed = restore(machines, lost=machines[:3])
     (listed,) = re.findall(r"^  orders: (.*)$", printed, re.MULTILINE)
     until("the nodes run", lambda: all(get(f"http://{it.name}:9644/ready")[0] == 200 for it in machines))
-    one.run(f"highwater leader-election {SERVER} --election-type unclean --all-topic-partitions")
+    one.run(f"highwater leader-election --election-type unclean --all-topic-partitions")
     until_caught_up(machines)
     left = {index: keys for index, keys in before.items() if str(index) not in listed.split(",")}
     assert orders() == left, printed

@@ -64,8 +64,9 @@ class Machine:
     def run(self, script: str) -> str:
         """Runs commands as root in /root, and returns what they print. Each has to succeed."""
         shell = ["timeout", PATIENCE_S, "bash", "-euo", "pipefail", "-c", f"cd /root\n{script}"]
-        path = "PATH=/usr/local/bin:/usr/sbin:/usr/bin"
-        return run("nsenter", "--all", "--target", self._init(), "env", "--ignore-environment", path, *shell).stdout
+        variables = ["PATH=/usr/local/bin:/usr/sbin:/usr/bin", "HIGHWATER_COMMAND_CONFIG=admin.properties"]
+        enter = ["nsenter", "--all", "--target", self._init()]
+        return run(*enter, "env", "--ignore-environment", *variables, *shell).stdout
 
     def log(self) -> str:
         """What its services have printed."""

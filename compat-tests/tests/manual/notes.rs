@@ -71,7 +71,7 @@ const AS_ADMIN: &str =
 const SECURED_CLUSTER: &str = r#"
     ^C
     highwater certs three $(for n in 1 2 3; do echo --host kafka$n.example.org,127.0.0.$n; done)
-    sed -E 's|certs/|three/|; s/:964[4]/:9644/
+    sed -E 's|/etc/highwater/certs/|three/|; s/:964[4]/:9644/
       s/kafka(.)\.example\.org:/127.0.0.\1:/g; s/:909[2]/:9092/g; s/:909[3]/:9093/g; s/:909[4]/:9094/g
       s|://:|://127.0.0.1:|g; s/^log.dirs=.*/log.dirs=node1/' "$DOCS/../examples/secure-node.properties" >server.properties
     echo 'SCRAM-SHA-256=[name=admin,password=secret]' >first-users

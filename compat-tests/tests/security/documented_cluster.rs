@@ -62,7 +62,7 @@ fn its_topics_get_three_replicas() {
             }
             _ => format!("{line}\n"),
         };
-        let mut settings: String = NODE.lines().map(own).collect();
+        let mut settings = String::from_iter(NODE.lines().map(own)).replace("/etc/highwater/", "");
         for (node, ports) in (1..).zip(ports) {
             for (documented, port) in ports {
                 let address = format!("kafka{node}.example.org:{documented}");

@@ -20,14 +20,15 @@ fn node_file(id: usize, addresses: &[[String; 4]]) -> String {
     let own = |line: &str| match line.split_once('=') {
         Some(("node.id", _)) => format!("node.id={id}\n"),
         Some(("log.dirs", _)) => format!("log.dirs=data-{id}\n"),
-        Some(("listeners", _)) => line.replace("://", &format!("://{host}")) + "\n",
-        Some(("http.listeners", _)) => line.replace("127.0.0.1", &host) + "\n",
+        Some(("listeners" | "http.listeners", _)) => {
+            line.replace("://", &format!("://{host}")) + "\n"
+        }
         Some(("advertised.listeners" | "ssl.keystore.location", _)) => {
             line.replace("kafka1.example.org", &host) + "\n"
         }
         _ => format!("{line}\n"),
     };
-    let mut file = String::from_iter(EXAMPLE.lines().map(own));
+    let mut file = String::from_iter(EXAMPLE.lines().map(own)).replace("/etc/highwater/", "");
     for (node, addresses) in (1..).zip(addresses) {
         for (port, address) in PORTS.iter().zip(addresses) {
             file = file.replace(&format!("kafka{node}.example.org:{port}"), address);

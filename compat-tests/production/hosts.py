@@ -24,7 +24,7 @@ PAGE = (ROOT / "docs/production.md").read_text()
 RECOVERY = (ROOT / "docs/recovery.md").read_text()
 UPGRADES = (ROOT / "docs/upgrades.md").read_text()
 NODE = (ROOT / "examples/secure-node.properties").read_text()
-PASSWORD = "first-secret"  # noqa: S105
+PASSWORD = "first-secret"
 # `follow` adds the CA.
 CLIENT = {
     "bootstrap.servers": "one:9092,two:9092,three:9092",
@@ -173,7 +173,7 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
         one.run(f"highwater topics --create --topic {topic} --partitions 12")
     write(Producer(CLIENT), [("orders", str(key), b"") for key in range(1200)])
     before = orders()
-    group = f"highwater consumer-groups --group billing"
+    group = "highwater consumer-groups --group billing"
     one.run(f"{group} --reset-offsets --topic orders --to-latest --execute")
     offsets = one.run(f"{group} --describe")
     assert "orders" in offsets
@@ -201,7 +201,7 @@ def follow(machines: Sequence[Machine], binary: str) -> None:
     printed = restore(machines, lost=machines[:3])
     (listed,) = re.findall(r"^  orders: (.*)$", printed, re.MULTILINE)
     until("the nodes run", lambda: all(get(f"http://{it.name}:9644/ready")[0] == 200 for it in machines))
-    one.run(f"highwater leader-election --election-type unclean --all-topic-partitions")
+    one.run("highwater leader-election --election-type unclean --all-topic-partitions")
     until_caught_up(machines)
     left = {index: keys for index, keys in before.items() if str(index) not in listed.split(",")}
     assert orders() == left, printed

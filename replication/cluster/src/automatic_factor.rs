@@ -10,6 +10,7 @@ use super::create_topics::{CreatedTopic, NewTopic};
 use super::image::ClusterImage;
 use super::lowered::Wanted;
 use super::records::MetadataRecord;
+use super::statements::stated_factor;
 
 const NOTE: &str = "automatic.replication.factor";
 const MOST_REPLICAS: usize = 3;
@@ -19,19 +20,19 @@ pub fn of_new_cluster() -> MetadataRecord {
     config_record(&notes(), NOTE, Some(MOST_REPLICAS.to_string()))
 }
 
-/// How many replicas a topic gets once the cluster has enough brokers.
+/// How many replicas a topic gets once the cluster has enough brokers. A factor that all brokers state replaces the three.
 pub fn full_factor(image: &ClusterImage) -> usize {
-    if has_note(image, NOTE) {
-        MOST_REPLICAS
-    } else {
-        1
+    match stated_factor(image) {
+        _ if !has_note(image, NOTE) => 1,
+        Some(factor) => factor.unsigned_abs().into(),
+        None => MOST_REPLICAS,
     }
 }
 
 /// How many replicas a topic gets now. A broker that is down counts, since it is expected back.
 pub fn replication_factor(image: &ClusterImage) -> i16 {
     let open = image.brokers().values().filter(|it| !is_cordoned(it));
-    open.count().clamp(1, full_factor(image)) as i16
+    open.count().min(full_factor(image)).max(1) as i16
 }
 
 /// What the `created` topic is to get as brokers join, if it has left its factor to this rule.

@@ -7,18 +7,19 @@
 //!
 //! - A setting that keeps more data than its default is noted for its broker, until that broker states another value.
 //!   A registration that leaves the setting out changes nothing.
+//! - A broker that joins the cluster gets the notes that most others have. No broker changes those of another.
 //! - A stated `min.insync.replicas` only raises the stored one, and never one that an operator has set at run time.
 //!   Eligible leader replicas stay: nothing is committed under the higher minimum that would not be under the lower.
 //!
 //! # Example
 //!
-//! | broker 1 registers with | its note | in effect for it, and for a broker that states nothing |
+//! | broker 1 registers with | its note | in effect |
 //! |---|---|---|
 //! | `log.retention.ms=-1` | -1 | -1 |
 //! | nothing | -1 | -1 |
-//! | `log.retention.hours=1` | | one hour, and the default |
+//! | `log.retention.hours=1` | | one hour |
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use highwater_types::BrokerId;
 
@@ -31,6 +32,7 @@ use super::topic_rules::MIN_INSYNC_REPLICAS;
 
 const KEEPS_FEATURE: &str = "highwater.keeps:";
 const MIN_ISR_FEATURE: &str = "highwater.min.isr:";
+const FACTOR_FEATURE: &str = "highwater.replication.factor:";
 /// With a broker's id, a dot and a setting's key.
 const KEPT_NOTE: &str = "kept.";
 /// With the name of a resource whose minimum an operator has set.
@@ -45,6 +47,8 @@ pub enum Statement {
     Keeps { key: String, value: Option<String> },
     /// The minimum ISR of an internal topic, or of all brokers if `topic` is empty.
     MinIsr { topic: String, value: i32 },
+    /// `default.replication.factor`.
+    Factor(i16),
 }
 
 impl Statement {
@@ -57,6 +61,7 @@ impl Statement {
                 value: Some(value),
             } => format!("{KEEPS_FEATURE}{key}={value}"),
             Self::MinIsr { topic, value } => format!("{MIN_ISR_FEATURE}{topic}={value}"),
+            Self::Factor(factor) => format!("{FACTOR_FEATURE}{factor}"),
         };
         FeatureRange {
             name,
@@ -66,6 +71,9 @@ impl Statement {
     }
 
     fn of_feature(feature: &FeatureRange) -> Option<Self> {
+        if let Some(factor) = feature.name.strip_prefix(FACTOR_FEATURE) {
+            return factor.parse().ok().map(Self::Factor);
+        }
         if let Some(setting) = feature.name.strip_prefix(KEEPS_FEATURE) {
             let (key, value) = setting.split_once('=').unzip();
             return Some(Self::Keeps {
@@ -89,13 +97,29 @@ pub fn notes() -> ConfigResource {
     ConfigResource::broker(BrokerId(-5))
 }
 
-/// The noted settings: the broker that stated each, its key and its value.
-pub fn kept(image: &ClusterImage) -> impl Iterator<Item = (BrokerId, &str, &str)> {
+/// The keys and values that are noted for broker `id`.
+pub fn kept(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
+    let own = all_kept(image).filter(|(broker, ..)| *broker == id);
+    own.map(|(_, key, value)| (key, value)).collect()
+}
+
+fn all_kept(image: &ClusterImage) -> impl Iterator<Item = (BrokerId, &str, &str)> {
     let notes = image.configs(&notes()).into_iter().flat_map(|it| it.iter());
     notes.filter_map(|(name, value)| {
         let (id, key) = name.strip_prefix(KEPT_NOTE)?.split_once('.')?;
         Some((BrokerId(id.parse().ok()?), key, value.as_str()))
     })
+}
+
+/// The highest `default.replication.factor` of the brokers, if each of them states one.
+pub(super) fn stated_factor(image: &ClusterImage) -> Option<i16> {
+    let factors = registered(image).into_values().map(|stated| {
+        stated.into_iter().find_map(|statement| match statement {
+            Statement::Factor(factor) => Some(factor),
+            _ => None,
+        })
+    });
+    factors.collect::<Option<Vec<_>>>()?.into_iter().max()
 }
 
 /// The records that go with the registration of broker `id`, which has these `features`.
@@ -105,14 +129,27 @@ pub(super) fn on_registration(
     features: &[FeatureRange],
 ) -> Vec<MetadataRecord> {
     let mut brokers = registered(image);
-    brokers.insert(id, statements(features));
-    records(image, &brokers, None)
+    let is_new = brokers.insert(id, statements(features)).is_none();
+    let before = if is_new {
+        usual_notes(image)
+    } else {
+        kept(image, id)
+    };
+    let mut records = kept_records(image, id, before, &brokers[&id]);
+    records.extend(minimums(image, &brokers, None));
+    records
 }
 
 /// The records of a controller that becomes active with its `own_min_isr`. The one before may have been of a release
 /// that ignores statements.
 pub fn on_activation(image: &ClusterImage, own_min_isr: Option<i32>) -> Vec<MetadataRecord> {
-    records(image, &registered(image), own_min_isr)
+    let brokers = registered(image);
+    let of_each = brokers
+        .iter()
+        .flat_map(|(id, stated)| kept_records(image, *id, kept(image, *id), stated));
+    of_each
+        .chain(minimums(image, &brokers, own_min_isr))
+        .collect()
 }
 
 /// The record that keeps statements from the minimum of `resource`, which an operator is setting.
@@ -153,12 +190,12 @@ fn is_operators(image: &ClusterImage, resource: &ConfigResource) -> bool {
     (image.configs(&notes())).is_some_and(|notes| notes.contains_key(&operator_note(resource)))
 }
 
-fn records(
+fn minimums(
     image: &ClusterImage,
     brokers: &Brokers,
     of_controller: Option<i32>,
 ) -> Vec<MetadataRecord> {
-    let mut records = kept_notes(image, brokers);
+    let mut records = Vec::new();
     for resource in resources_with_minimum() {
         let is_of_cluster = resource == ConfigResource::default_broker();
         let of_brokers = Vec::from_iter(brokers.values().filter_map(|stated| {
@@ -197,30 +234,49 @@ fn raise(image: &ClusterImage, resource: &ConfigResource, value: i32) -> Vec<Met
         .collect()
 }
 
-/// The changes of the notes on what is kept. Those of a broker that is gone last until another states their key.
-fn kept_notes(image: &ClusterImage, brokers: &Brokers) -> Vec<MetadataRecord> {
-    let before = BTreeMap::from_iter(kept(image).map(|(id, key, value)| ((id, key), value)));
-    let mut after = BTreeMap::new();
-    for (id, stated) in brokers {
-        for statement in stated {
-            if let Statement::Keeps { key, value } = statement {
-                let of_former =
-                    (before.keys()).filter(|it| it.1 == key && !brokers.contains_key(&it.0));
-                after.extend(of_former.map(|note| (*note, None)));
-                after.insert((*id, key.as_str()), value.as_deref());
-            }
+/// The records that give broker `id` the notes `wanted`, with what it has `stated` laid over them.
+fn kept_records<'a>(
+    image: &'a ClusterImage,
+    id: BrokerId,
+    mut wanted: BTreeMap<&'a str, &'a str>,
+    stated: &'a [Statement],
+) -> Vec<MetadataRecord> {
+    for statement in stated {
+        match statement {
+            Statement::Keeps {
+                key,
+                value: Some(value),
+            } => _ = wanted.insert(key, value),
+            Statement::Keeps { key, value: None } => _ = wanted.remove(key.as_str()),
+            _ => {}
         }
     }
-    let changed = after
+    let stored = kept(image, id);
+    let keys = BTreeSet::from_iter(stored.keys().chain(wanted.keys()).copied());
+    let changed = keys
         .into_iter()
-        .filter(|(note, value)| before.get(note) != value.as_ref());
-    changed
-        .map(|((id, key), value)| {
-            config_record(
-                &notes(),
-                &format!("{KEPT_NOTE}{id}.{key}"),
-                value.map(str::to_owned),
-            )
-        })
-        .collect()
+        .filter(|key| stored.get(key) != wanted.get(key));
+    let record = |key| {
+        let value = wanted.get(key).map(|value| (*value).to_owned());
+        config_record(&notes(), &format!("{KEPT_NOTE}{id}.{key}"), value)
+    };
+    changed.map(record).collect()
+}
+
+/// For each key that at least half of the brokers have a note of, the commonest value. Brokers that were unregistered
+/// count only while there is no other.
+fn usual_notes(image: &ClusterImage) -> BTreeMap<&str, &str> {
+    let brokers = image.brokers();
+    let mut counts = BTreeMap::<&str, BTreeMap<&str, usize>>::new();
+    for (_, key, value) in
+        all_kept(image).filter(|it| brokers.is_empty() || brokers.contains_key(&it.0))
+    {
+        *counts.entry(key).or_default().entry(value).or_default() += 1;
+    }
+    counts.retain(|_, values| 2 * values.values().sum::<usize>() >= brokers.len());
+    let commonest = counts.into_iter().filter_map(|(key, values)| {
+        let (value, _) = values.into_iter().max_by_key(|(_, count)| *count)?;
+        Some((key, value))
+    });
+    commonest.collect()
 }

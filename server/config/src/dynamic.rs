@@ -12,7 +12,7 @@ use crate::cordon::{self, CORDONED_LOG_DIRS};
 use crate::description::{BrokerConfigEntry, ConfigSource, ConfigSynonym, describe_key, synonyms};
 use crate::error::ConfigError;
 use crate::group_settings::{BrokerSettings, GroupKey};
-use crate::kept::{self, Remembered};
+use crate::kept;
 use crate::key::{Support, UpdateMode};
 use crate::keys;
 use crate::layers::{Entries, Layers};
@@ -109,9 +109,10 @@ impl DynamicConfig {
         kept::written(self.base.entries(), &self.started)
     }
 
-    /// Takes all values that the metadata remembers. They count from the next [`apply`](Self::apply) on.
-    pub fn remember<'a>(&self, values: impl IntoIterator<Item = Remembered<'a>>) {
-        let left_out = kept::left_out(self.base.entries(), &Vec::from_iter(values));
+    /// Takes the keys and values that the metadata remembers for this broker. They count from the next
+    /// [`apply`](Self::apply) on.
+    pub fn remember(&self, values: &BTreeMap<&str, &str>) {
+        let left_out = kept::left_out(self.base.entries(), values);
         self.remembered.store(Arc::new(left_out));
     }
 

@@ -3,6 +3,8 @@
 
 mod dead_keys;
 
+use std::collections::BTreeMap;
+
 use highwater_types::log_config::{TOPIC_CONFIG_KEYS, TopicConfigKey};
 
 pub(crate) use self::dead_keys::check_dead_keys;
@@ -128,28 +130,13 @@ pub(crate) fn written(
     written.map(stated).collect()
 }
 
-/// A value that the metadata remembers from a broker's start.
-#[derive(Debug, Clone, Copy)]
-pub struct Remembered<'a> {
-    /// Whether it was this broker's.
-    pub is_own: bool,
-    /// The strongest name of the setting.
-    pub key: &'a str,
-    /// In the unit of that name.
-    pub value: &'a str,
-}
-
-/// What stays in force of the settings that `entries` leave out: this broker's last value, or else the one of another
-/// broker that keeps most.
-pub(crate) fn left_out(entries: &Entries, remembered: &[Remembered<'_>]) -> Entries {
+/// Those of the `remembered` keys and values that stay in force, because `entries` leave their settings out.
+pub(crate) fn left_out(entries: &Entries, remembered: &BTreeMap<&str, &str>) -> Entries {
     let omitted = SETTINGS.into_iter().filter(|it| !it.is_written(entries));
     let in_force = |setting: Setting| {
-        let is_usable = |it: &&Remembered<'_>| {
-            it.key == setting.key && setting.keeps_more(it.value, setting.default())
-        };
-        let values = remembered.iter().filter(is_usable);
-        let chosen = values.max_by_key(|it| (it.is_own, (setting.rank)(it.value)))?;
-        Some((setting.key.to_owned(), chosen.value.to_owned()))
+        let value = *remembered.get(setting.key)?;
+        (setting.keeps_more(value, setting.default()))
+            .then(|| (setting.key.to_owned(), value.to_owned()))
     };
     omitted.filter_map(in_force).collect()
 }

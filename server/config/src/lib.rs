@@ -6,7 +6,7 @@
 //!
 //! A value comes from, strongest first: the configuration of this one broker changed at run time, the one of all
 //! brokers, `--override`, the environment (`KAFKA_…`), the properties file, in a container what suits one, what
-//! is [`Remembered`] from earlier starts, the default.
+//! is remembered from earlier starts, the default.
 
 mod authorizer;
 mod bitnami_variables;
@@ -83,7 +83,6 @@ pub use http::{
 pub use initial_data::{INITIAL_RECORDS, INITIAL_SCHEMAS, InitialRecords};
 pub use initial_topics::InitialTopic;
 pub use java_options::{check_java_options, java_defaults};
-pub use kept::Remembered;
 pub use key::{Allowed, ConfigKey, Support, UpdateMode};
 pub use listeners::{ListenerConfig, SecurityProtocol};
 pub use memory_defaults::Budget;

@@ -193,7 +193,7 @@ fn parse(argument: &str) -> Result<UserScramCredentialRecord, String> {
     ) {
         (Some(""), ..) => return Err("The 'password' of add-scram must not be empty".to_owned()),
         (Some(password), ..) if has_placeholder(password) => {
-            return Err("The 'password' of add-scram has a ${…} that nothing has replaced: write the password itself".to_owned());
+            return Err("The 'password' of add-scram has a variable such as ${NAME} that nothing has replaced: write the password itself".to_owned());
         }
         (Some(password), _, salt) => ScramCredential::from_password(
             algorithm,

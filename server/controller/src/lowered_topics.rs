@@ -95,7 +95,9 @@ fn within_settings(
     let is_broker = config.current().quorum.roles.broker;
     let limit = match (wanted.is_set, factor) {
         (true, _) => factor.filter(|_| is_broker),
-        (false, None) => Some(default_factor.unwrap_or(automatic_factor::full_factor(image))),
+        (false, None) => {
+            Some(default_factor.unwrap_or_else(|| automatic_factor::full_factor(image)))
+        }
         // The topic was created under other settings, so today's default tells nothing about that time.
         (false, Some(_)) => Some(1),
     };

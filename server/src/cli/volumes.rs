@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use highwater_config::{VolumeLink, unused_volume_warnings, volume_links};
+use rustix::fs::{Access, access};
 
 /// Links each of `dirs` that is new and on no mount into an unused volume, and warns of the volumes that stay unused.
 ///
@@ -23,8 +24,8 @@ pub(super) fn use_volumes(dirs: &[PathBuf]) -> anyhow::Result<()> {
         let (dir, volume) = (link.dir.display(), link.volume.display());
         make(link).with_context(|| {
             format!(
-                "{dir} is on no volume, and cannot be linked into the one at {volume}: mount that volume at {dir}, or \
-                 set KAFKA_LOG_DIRS={volume}"
+                "{dir} is on no volume, and cannot be linked to the one at {volume}. This user must be able to write to \
+                 both; or set KAFKA_LOG_DIRS={volume}"
             )
         })?;
         tracing::info!(
@@ -75,6 +76,7 @@ fn make(
         "the volume is a data directory itself"
     );
     std::fs::create_dir_all(target)?;
+    access(target, Access::WRITE_OK)?;
     // With its parents, and then the link takes its place.
     std::fs::create_dir_all(dir)?;
     std::fs::remove_dir(dir)?;

@@ -56,9 +56,7 @@ fn each_change_has_one_line_with_its_user_and_without_a_secret() {
         ),
         (
             "acls --add --allow-principal User:é\nINFO --operation Read --topic t",
-            vec![
-                r"created StandardAcl[resourceType=TOPIC, resourceName=t, patternType=LITERAL, principal=User:é\nINFO,",
-            ],
+            vec![r#"created an ACL: ALLOW READ on TOPIC LITERAL "t" for "User:é\nINFO" from "*""#],
         ),
         (
             "consumer-groups --group g --reset-offsets --topic t:0 --to-earliest --execute",

@@ -89,7 +89,7 @@ fn old_timestamps_expire_at_once_only_under_a_retention_that_somebody_has_chosen
     let dir = tempfile::tempdir().unwrap();
     let (data, record) = (dir.path().join("data"), dir.path().join("record"));
     let topics = "create.topics=chosen:retention.ms=-1,unchosen:retention.ms=-1";
-    let (_running, server) = started(&data, &format!("{topics} {QUICK_RETENTION}"));
+    let (running, server) = started(&data, &format!("{topics} {QUICK_RETENTION}"));
     fs::write(&record, r#"{"timestamp": 1000000000000, "value": "old"}"#).unwrap();
     for (topic, change) in [
         ("unchosen", "--delete-config retention.ms"),
@@ -107,6 +107,13 @@ fn old_timestamps_expire_at_once_only_under_a_retention_that_somebody_has_chosen
     let starts = || tool(&server, "get-offsets --time earliest");
     until_printed(starts, &["chosen:0:1\n", "unchosen:0:0\n"]);
 
+    running.stop();
+    let mut for_a_month = node(&data, "create.topics=unchosen:retention.ms=2592000000");
+    let said = stderr(&for_a_month.arg("--until-stdin-closes").run_to_end());
+    assert!(said.contains("could remove records"), "{said}");
+
+    let (_running, server) = started(&data, QUICK_RETENTION);
+    let starts = || tool(&server, "get-offsets --time earliest");
     let segment = data.join("unchosen-0/00000000000000000000.log");
     let long_ago = std::time::SystemTime::UNIX_EPOCH;
     fs::File::open(segment)
@@ -191,6 +198,10 @@ fn the_users_of_bitnamis_variables_are_those_of_the_latest_start() {
         printed(&login).is_ok()
     };
     let logins = [("a", "old"), ("b", "gone"), ("a", "new")];
+    // As an earlier release has stored it.
+    let mut first = highwater(&["--port", "0", "--data-dir", dir.path().to_str().unwrap()]);
+    first.args(["--add-scram", "SCRAM-SHA-512=[name=a,password=old]"]);
+    Running::start(first).stop();
     let running = start("a,b", "old,gone");
     assert_eq!(logins.map(|it| logs_in(&running, it)), [true, true, false]);
     running.stop();

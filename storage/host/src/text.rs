@@ -63,21 +63,26 @@ pub fn numbered_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     (1..).zip(lines.flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r')))
 }
 
-/// Each `${NAME}`, `${NAME:-default}` or `${provider:key}` in `text`: what a shell, a template or a config provider was
-/// meant to replace.
+/// Each `${NAME}`, `${NAME:-default}`, `${provider:key}` or `$(NAME)` in `text`: what a shell, Kubernetes or a config
+/// provider was meant to replace.
 pub fn placeholders(text: &str) -> impl Iterator<Item = &str> {
-    text.split_inclusive('}').filter_map(|part| {
-        let placeholder = &part[part.rfind("${")?..];
-        let name = placeholder["${".len()..]
-            .strip_suffix('}')?
-            .split([':', '?'])
-            .next()?;
-        let is_name = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
-            && name
-                .chars()
-                .all(|it| it.is_ascii_alphanumeric() || "._-".contains(it));
-        is_name.then_some(placeholder)
-    })
+    [("${", '}'), ("$(", ')')]
+        .into_iter()
+        .flat_map(move |(open, close)| {
+            text.split_inclusive(close).filter_map(move |part| {
+                let placeholder = &part[part.rfind(open)?..];
+                let name = placeholder[open.len()..]
+                    .strip_suffix(close)?
+                    .split([':', '?'])
+                    .next()?;
+                let is_name = name
+                    .starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
+                    && name
+                        .chars()
+                        .all(|it| it.is_ascii_alphanumeric() || "._-".contains(it));
+                is_name.then_some(placeholder)
+            })
+        })
 }
 
 /// Whether `text` has one of the [`placeholders`]. As a password, its literal text would let others in.

@@ -163,6 +163,18 @@ impl Log {
         Ok(deleted > 0)
     }
 
+    /// Whether the next retention check would delete the oldest records for their age, if the log had this `config`.
+    pub fn would_expire(&self, config: &LogConfig, now_ms: i64) -> bool {
+        let segments = self.segments.load_full();
+        let oldest = segments
+            .as_slice()
+            .iter()
+            .find(|segment| segment.size() > 0);
+        config.cleanup_policy.delete
+            && config.retention_ms >= 0
+            && oldest.is_some_and(|it| is_expired(it, now_ms, config))
+    }
+
     /// Deletes segments from the oldest on, while `goes(segment, its end offset)` holds and the segment lies entirely
     /// below the high watermark. Returns how many were deleted. An empty segment holds back no later one. If all
     /// segments go, a new one is rolled first. The files are unlinked after `delay_ms`.

@@ -193,13 +193,10 @@ fn min_insync_replicas_of_brokers_cannot_change_while_elr_is_in_use() {
     let operations = [(key.to_owned(), set("2"))];
     let records =
         incremental_alter_configs(&image, &default, &operations, &TestRules).expect("set");
-    assert_eq!(
-        records[1],
-        ClearElrRecord {
-            topic_name: String::new()
-        }
-        .into()
-    );
+    let of_all_topics = ClearElrRecord {
+        topic_name: String::new(),
+    };
+    assert_eq!(records.last(), Some(&of_all_topics.into()));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! What becomes of the settings that brokers state when they register.
 
+use super::super::automatic_factor;
 use super::super::automatic_min_isr::of_new_cluster;
 use super::super::configs::{ConfigOperation, config_record, incremental_alter_configs};
 use super::super::records::UnregisterBrokerRecord;
@@ -36,7 +37,8 @@ fn started(image: &ClusterImage, id: i32, stated: &[Statement]) -> ClusterImage 
 }
 
 fn remembered(image: &ClusterImage) -> Vec<(i32, &str)> {
-    kept(image).map(|(id, _, value)| (id.0, value)).collect()
+    let of = |id| Some((id, *kept(image, BrokerId(id)).get(RETENTION)?));
+    (1..=4).filter_map(of).collect()
 }
 
 fn with_minimum(value: &str) -> ClusterImage {
@@ -64,15 +66,42 @@ fn a_value_is_remembered_until_its_broker_states_another() {
 }
 
 #[test]
-fn the_value_of_a_broker_that_is_gone_lasts_until_another_states_one() {
+fn a_new_broker_takes_the_value_of_most_others_and_changes_none_of_theirs() {
+    let first = started(&cluster_of(&[]), 1, &[keeps(Some("-1"))]);
+    assert_eq!(remembered(&started(&first, 2, &[])), [(1, "-1"), (2, "-1")]);
+
+    let with_stray = started(&cluster_of(&[1, 2]), 3, &[keeps(Some("-1"))]);
+    assert_eq!(
+        remembered(&started(&started(&with_stray, 1, &[]), 4, &[])),
+        [(3, "-1")]
+    );
+}
+
+#[test]
+fn the_successor_of_the_only_broker_takes_its_value() {
     let image = started(&cluster_of(&[]), 1, &[keeps(Some("-1"))]);
     let gone = UnregisterBrokerRecord {
         broker_id: 1,
         broker_epoch: image.broker(BrokerId(1)).expect("registered").epoch.0,
     };
     let image = started(&apply(&image, &[gone.into()]), 2, &[]);
-    assert_eq!(remembered(&image), [(1, "-1")]);
-    assert_eq!(remembered(&started(&image, 2, &[keeps(None)])), []);
+    assert!(remembered(&image).contains(&(2, "-1")));
+}
+
+#[test]
+fn a_new_cluster_has_a_replica_on_each_broker_up_to_three_or_to_what_all_state() {
+    let factor = |image: &ClusterImage, count: i32, stated: &[Statement]| {
+        let image = (1..=count).fold(image.clone(), |image, id| started(&image, id, stated));
+        automatic_factor::replication_factor(&image)
+    };
+    let (old, mark) = (cluster_of(&[]), automatic_factor::of_new_cluster());
+    let new = apply(&old, &[mark]);
+    assert_eq!(
+        [1, 2, 3, 4].map(|count| factor(&new, count, &[])),
+        [1, 2, 3, 3]
+    );
+    assert_eq!(factor(&new, 3, &[Statement::Factor(1)]), 1);
+    assert_eq!(factor(&old, 3, &[]), 1);
 }
 
 #[test]

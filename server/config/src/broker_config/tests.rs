@@ -41,7 +41,7 @@ fn a_number_that_misses_the_requirement_of_its_row_is_refused() {
 
 #[test]
 fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
-    const READ_BY_HAND: [&str; 42] = [
+    const READ_BY_HAND: [&str; 43] = [
         "advertised.listeners",
         "broker.id",
         "config.providers",
@@ -52,6 +52,7 @@ fn every_key_that_acts_is_read_and_every_key_that_is_read_acts() {
         "cordoned.log.dirs",
         "create.topics",
         "create.topics.separator",
+        "http.anonymous.access",
         "http.bearer.token.file",
         "http.console.access",
         "http.console.principal",

@@ -35,7 +35,8 @@ const MAX_SLIPS: usize = 2;
 pub(crate) fn check_dead_keys(entries: &Entries, config: &BrokerConfig) -> Result<(), ConfigError> {
     let dead = (entries.iter()).filter(|(name, _)| keys::find_with_any_prefix(name).is_none());
     let refusals = Vec::from_iter(dead.filter_map(|(name, text)| {
-        let (setting, asked) = meant(name, text.trim())?;
+        let without_comment = text.split('#').next()?;
+        let (setting, asked) = meant(name, without_comment.trim())?;
         let (key, in_force) = (setting.key, setting.value(config));
         setting.keeps_more(&asked, &in_force).then(|| {
             format!(

@@ -8,13 +8,9 @@ fn config(given: &str) -> DynamicConfig {
     DynamicConfig::new(StaticConfig::from_entries(entries).unwrap()).unwrap()
 }
 
-fn retention(given: &str, remembered: &[(bool, &str)], dynamic: Option<&str>) -> String {
+fn retention(given: &str, remembered: &str, dynamic: Option<&str>) -> String {
     let config = config(given);
-    config.remember(remembered.iter().map(|&(is_own, value)| Remembered {
-        is_own,
-        key: RETENTION_MS,
-        value,
-    }));
+    config.remember(&BTreeMap::from([(RETENTION_MS, remembered)]));
     let all_brokers = Entries::from_iter(dynamic.map(|it| (RETENTION_MS.into(), it.into())));
     SETTINGS[0].value(&config.apply(&all_brokers, &Entries::new()))
 }
@@ -65,25 +61,10 @@ fn only_a_value_that_keeps_more_than_the_default_is_to_be_remembered() {
 
 #[test]
 fn a_remembered_value_gives_way_to_written_and_dynamic_ones() {
-    let forever = [(true, "-1")];
-    assert_eq!(retention("", &forever, None), "-1");
-    assert_eq!(
-        retention("log.retention.hours=1", &forever, None),
-        "3600000"
-    );
-    assert_eq!(retention("", &forever, Some("5")), "5");
-}
-
-#[test]
-fn a_broker_takes_its_own_value_or_else_the_one_that_keeps_most() {
-    let others = [(false, "-1"), (false, "999000000000")];
-    assert_eq!(retention("", &others, None), "-1");
-    let with_own = [others[0], (true, "700000000")];
-    assert_eq!(retention("", &with_own, None), "700000000");
-    assert_eq!(
-        retention("", &[(true, "x"), (true, "5")], None),
-        "604800000"
-    );
+    assert_eq!(retention("", "-1", None), "-1");
+    assert_eq!(retention("log.retention.hours=1", "-1", None), "3600000");
+    assert_eq!(retention("", "-1", Some("5")), "5");
+    assert_eq!(retention("", "unreadable", None), "604800000");
 }
 
 #[test]
@@ -94,6 +75,10 @@ fn a_dead_key_is_refused_with_the_right_spelling_if_it_asks_for_more() {
         ("log.retension.hours=-1", "log.retention.ms=-1"),
         ("retention.ms=31536000000", "log.retention.ms=31536000000"),
         ("LOG_RETENTION_MINUTES=20160", "log.retention.ms=1209600000"),
+        (
+            "log.retention.days=365#year",
+            "log.retention.ms=31536000000",
+        ),
         ("log.retention=30d", "log.retention.ms=2592000000"),
         (
             "log.retention.days=2 log.retention.hours=24",

@@ -295,6 +295,7 @@ fn a_controller_does_not_take_a_broker_s_jaas_section_for_its_own() {
 fn a_variable_that_nothing_has_replaced_is_no_password_and_no_directory() {
     for given in [
         "http.password=${PW}",
+        "http.password=$(PW)",
         "http.password=a${PW:-b}",
         "delegation.token.secret.key=${env:KEY}",
         "listener.name.sasl_ssl.plain.sasl.jaas.config=M,user_a=\"${PW}\";",

@@ -146,7 +146,7 @@ fn a_groups_own_settings_count_within_the_bounds() {
         delivery_count_limit: 5,
         max_record_locks: 2_000,
         offset_reset: OffsetReset::Latest,
-        is_read_committed: false,
+        is_read_committed: true,
         is_renew_enabled: true,
         dead_letter_topic: None,
         copies_dead_letters: false,

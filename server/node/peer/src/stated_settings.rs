@@ -31,5 +31,15 @@ pub fn stated_features(config: &DynamicConfig) -> Vec<FeatureRange> {
             value: written.trim().parse().ok()?,
         })
     });
-    kept.chain(minimums).map(|it| it.to_feature()).collect()
+    let factor = config
+        .static_config()
+        .entries()
+        .get("default.replication.factor");
+    let factor = factor
+        .and_then(|text| text.trim().parse().ok())
+        .map(Statement::Factor);
+    kept.chain(minimums)
+        .chain(factor)
+        .map(|it| it.to_feature())
+        .collect()
 }

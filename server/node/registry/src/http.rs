@@ -150,10 +150,14 @@ impl Shared {
         let Parts { method, uri, .. } = head;
         let user = basic_user(&head.headers).filter(|_| self.needs_login);
         let principal = user.map_or_else(|| ANONYMOUS.to_owned(), |user| format!("User:{user}"));
-        let setting = String::from_utf8_lossy(if method == Method::PUT { body } else { &[] });
-        let what = format!("the schema registry makes a change: {method} {uri} {setting}");
+        let mut what = format!("the schema registry makes a change: {method} {uri}");
+        if method == Method::PUT {
+            // Without the white space, which could push the setting out of the line.
+            what.push(' ');
+            what.extend(String::from_utf8_lossy(body).split_whitespace());
+        }
         if let Some(client) = head.extensions.get::<SocketAddr>() {
-            Author::new(&principal, client.ip()).log(what.trim_end());
+            Author::new(&principal, client.ip()).log(&what);
         }
     }
 

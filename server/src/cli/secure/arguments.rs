@@ -148,7 +148,7 @@ impl User {
         }
         if has_placeholder(password) {
             return Err(
-                "a password has a ${…} that nothing has replaced, whose literal text would let others in: write the \
+                "a password has a variable such as ${NAME} that nothing has replaced, whose literal text would let others in: write the \
                  password itself",
             );
         }

@@ -82,7 +82,7 @@ impl Image<'_> {
         for name in [PASSWORDS, BROKER.password, CONTROLLER.password] {
             if !listeners.is_empty() && self.variable(name).is_some_and(has_placeholder) {
                 return Err(ConfigError::Conflict(format!(
-                    "{name} has a ${{…}} that nothing has replaced, whose literal text would let others in: write the \
+                    "{name} has a variable such as ${{NAME}} that nothing has replaced, whose literal text would let others in: write the \
                      password itself"
                 )));
             }

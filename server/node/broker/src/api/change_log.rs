@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use highwater_config::keys;
-use highwater_diagnosis::text::{clip, quoted};
+use highwater_diagnosis::text::{clip, quoted, shell_word};
 use highwater_network::Author;
 use highwater_replication::cluster::acls::Acl;
 use highwater_replication::cluster::quotas::QuotaEntity;
@@ -109,11 +109,16 @@ fn described(image: &ClusterImage, record: &MetadataRecord) -> Option<(String, O
         Config(it) => return of_setting(image, it),
         ClientQuota(it) => {
             let value = (!it.remove).then(|| it.value.0.to_string());
-            let what = format!("changed the quotas of {}", QuotaEntity::of_record(it));
+            let what = format!(
+                "changed the quotas of {}",
+                quoted(&QuotaEntity::of_record(it).to_string())
+            );
             return Some((what, Some(assignment(&it.key, value.as_deref()))));
         }
-        AccessControlEntry(it) => format!("created {}", Acl::from_record(it)),
-        RemoveAccessControlEntry(it) => format!("deleted {}", image.acls().get(it.id)?),
+        AccessControlEntry(it) => format!("created an ACL: {}", of_acl(&Acl::from_record(it))),
+        RemoveAccessControlEntry(it) => {
+            format!("deleted an ACL: {}", of_acl(image.acls().get(it.id)?))
+        }
         UserScramCredential(it) => {
             format!(
                 "set the {} password of user {}",
@@ -155,6 +160,15 @@ fn described(image: &ClusterImage, record: &MetadataRecord) -> Option<(String, O
     Some((what, None))
 }
 
+fn of_acl(acl: &Acl) -> String {
+    let [principal, host, name] =
+        [&*acl.principal, &*acl.host, &*acl.resource_name].map(|it| quoted(&clip(it)));
+    format!(
+        "{} {} on {} {} {name} for {principal} from {host}",
+        acl.permission, acl.operation, acl.resource_type, acl.pattern_type
+    )
+}
+
 fn of_partition(change: &PartitionChangeRecord) -> String {
     let mut text = change.partition_id.to_string();
     if change.leader >= 0 {
@@ -194,9 +208,11 @@ fn of_setting(image: &ClusterImage, record: &ConfigRecord) -> Option<(String, Op
     Some((what, Some(assignment(&record.name, value))))
 }
 
+/// A broker's unknown key is any text of a client.
 fn assignment(key: &str, value: Option<&str>) -> String {
+    let key = shell_word(&clip(key));
     match value {
-        Some(value) => format!("{}={}", clip(key), quoted(&clip(value))),
-        None => format!("{} deleted", clip(key)),
+        Some(value) => format!("{key}={}", quoted(&clip(value))),
+        None => format!("{key} deleted"),
     }
 }

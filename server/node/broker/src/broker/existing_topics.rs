@@ -40,12 +40,20 @@ pub(super) async fn apply_to_existing_topics(broker: &Broker) -> Result<(), Stri
         all.extend(missing.clone());
         let [before, after] =
             [&own, &all].map(|it| LogConfig::from_stored(&config.topic_defaults, it));
-        if after.removes_more_than(&before) {
+        if after.removes_more_than(&before) || expires_by_timestamps(broker, topic, &before, &after)
+        {
             return Err(entry.refusal(format!(
                 "the topic exists, and these settings could remove records from it. If that is meant, start without \
                  them, and run: {}",
                 command(&entry.name, &missing)
             )));
+        }
+        all.extend(entry.settings.clone());
+        if after.removes_more_than(&LogConfig::from_stored(&config.topic_defaults, &all)) {
+            let command = command(&entry.name, &entry.settings);
+            let reason =
+                format!("the topic's own settings keep less, and stay. To replace them: {command}");
+            tracing::warn!("{}", entry.refusal(reason));
         }
         if !missing.is_empty() {
             changes.push((entry, missing));
@@ -56,6 +64,24 @@ pub(super) async fn apply_to_existing_topics(broker: &Broker) -> Result<(), Stri
         alter(broker, entry, &settings).await.map_err(refusal)?;
     }
     Ok(())
+}
+
+/// Whether a log on this broker has records that are kept only because their age counts from their arrival, which even
+/// a longer retention ends.
+fn expires_by_timestamps(
+    broker: &Broker,
+    topic: &TopicImage,
+    before: &LogConfig,
+    after: &LogConfig,
+) -> bool {
+    let indexes = (0..).take(topic.partitions.len());
+    let mut hosted = indexes.filter_map(|index| broker.replicas.partition(&topic.name, index).ok());
+    let now_ms = broker.now_ms();
+    before.ages_from_arrival
+        && !after.ages_from_arrival
+        && hosted.any(|it| {
+            it.log().would_expire(after, now_ms) && !it.log().would_expire(before, now_ms)
+        })
 }
 
 /// What users have set on `topic`.

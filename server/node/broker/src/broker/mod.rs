@@ -17,6 +17,7 @@ mod session;
 mod start;
 mod start_error;
 mod state_change;
+mod variable_users;
 mod wiring;
 
 pub use initial_topics::{NotCreated, create_topics};

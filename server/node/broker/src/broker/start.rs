@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use highwater_config::Budget;
-use highwater_config::{BrokerConfig, ConfigError, DynamicConfig};
+use highwater_config::{BrokerConfig, DynamicConfig};
 use highwater_controller::jaas_users_features;
 use highwater_controller::metadata::notice_unchecked_acls;
 use highwater_host::clock::now_ms;
@@ -31,6 +31,7 @@ use super::membership::Membership;
 use super::metadata_source::MetadataSource;
 use super::running::RunningBroker;
 use super::start_error::StartError;
+use super::variable_users::hand_users_to_variables;
 use super::wiring::{
     apply_dynamic_config, broker_subscribers, config_subscriber, controller_registration,
     not_started, own_voter, recover_metadata, registration,
@@ -80,6 +81,10 @@ impl RunningBroker {
         let id = BrokerId(configured.node_id);
         let image = Arc::clone(replica.image());
         let current = apply_dynamic_config(&config, &image, id);
+        if current.quorum.roles.broker {
+            // Before a registration changes the cluster. The metadata on the disk may be out of date, so also after it.
+            check_dead_keys(&config).map_err(|error| not_started(&logs, error))?;
+        }
         server.settings().replace(current.network());
         let given = |budget| config.static_config().given_budget(budget);
         (server.settings()).set_budgets(given(Budget::WAITING), given(Budget::RESPONSES));
@@ -208,13 +213,9 @@ impl RunningBroker {
             let checked = broker.config.check_stored_restrictions(own);
             checked.map_err(|error| StartError::Security(error.to_string()))?;
         }
-        let refused = |error: ConfigError| StartError::Settings(error.to_string());
-        broker.config.check_dead_keys().map_err(refused)?;
+        check_dead_keys(&broker.config)?;
         broker.enter(Stage::Recovering);
         broker.authorizer.on_metadata_loaded();
-        // Before retention can run under the settings that they replace.
-        let applied = apply_to_existing_topics(broker).await;
-        applied.map_err(StartError::Settings)?;
         warn_of_outranked_settings(&broker.config, &image);
         if has_crashed {
             let deleted_topics = || {
@@ -253,6 +254,10 @@ impl RunningBroker {
             subscribers.push(notice_unchecked_acls(&image));
         }
         broker.controller.publisher().join(&image, subscribers);
+        // Before retention can run under the settings that they replace.
+        let applied = apply_to_existing_topics(broker).await;
+        applied.map_err(StartError::Settings)?;
+        hand_users_to_variables(broker).await?;
         broker.enter(Stage::Unfencing);
         membership.serve(broker, current).await?;
         broker.enter(Stage::CreatingTopics);
@@ -263,4 +268,9 @@ impl RunningBroker {
         self.background = Some(background);
         Ok(())
     }
+}
+
+fn check_dead_keys(config: &DynamicConfig) -> Result<(), StartError> {
+    let checked = config.check_dead_keys();
+    checked.map_err(|error| StartError::Settings(error.to_string()))
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use highwater_config::{BrokerConfig, DynamicConfig, QuorumVoter, Remembered, SecurityProtocol};
+use highwater_config::{BrokerConfig, DynamicConfig, QuorumVoter, SecurityProtocol};
 use highwater_controller::metadata::{
     MetadataReplica, MetadataSubscriber, metadata_log_config, metadata_topic_id,
     metadata_topic_partition,
@@ -213,13 +213,7 @@ pub(super) fn apply_dynamic_config(
     image: &ClusterImage,
     id: BrokerId,
 ) -> Arc<BrokerConfig> {
-    config.remember(
-        statements::kept(image).map(|(broker, key, value)| Remembered {
-            is_own: broker == id,
-            key,
-            value,
-        }),
-    );
+    config.remember(&statements::kept(image, id));
     let entries = |resource| image.configs(&resource).cloned().unwrap_or_default();
     config.apply(
         &entries(ConfigResource::default_broker()),

@@ -144,7 +144,7 @@ fn a_subjects_references_to_itself_do_not_block_its_delete() {
 }
 
 #[test]
-fn a_subjects_config_replaces_the_global_one_as_a_whole() {
+fn a_subjects_config_outranks_the_global_one_key_by_key() {
     let mut it = Registry::default();
     it.with(
         "PUT /config",
@@ -154,12 +154,9 @@ fn a_subjects_config_replaces_the_global_one_as_a_whole() {
     it.with("PUT /config/b", &json!({"normalize": false}));
     assert_eq!(
         it.ask("GET /config/a"),
-        json!({"compatibilityLevel": "FULL"})
+        json!({"compatibilityLevel": "FULL", "normalize": true})
     );
-    assert_eq!(
-        it.subjects.compatibility("b", Level::Forward),
-        Level::Forward
-    );
+    assert_eq!(it.subjects.compatibility("b", Level::Forward), Level::None);
     assert_eq!(it.subjects.compatibility("c", Level::Forward), Level::None);
 }
 

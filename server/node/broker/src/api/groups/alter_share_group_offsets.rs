@@ -87,7 +87,7 @@ pub(super) fn handle(
                 let offset = start_offsets.get(&(topic.topic_id, it.partition_index))?;
                 Some(format!(
                     "{}-{}={offset}",
-                    &*topic.topic_name, it.partition_index
+                    *topic.topic_name, it.partition_index
                 ))
             })
         });

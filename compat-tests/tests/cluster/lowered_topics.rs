@@ -117,9 +117,12 @@ fn internal_topics_grow_with_the_cluster_across_a_restart_and_a_change_of_contro
 #[test]
 fn internal_topics_grow_only_to_the_default_factor_of_their_creation() {
     const DEFAULT: &str = "default.replication.factor";
-    for (on_controller, on_brokers, factor) in
-        [(None, None, 1), (None, Some(2), 2), (Some(2), None, 2)]
-    {
+    for (on_controller, on_brokers, factor) in [
+        (None, None, 3),
+        (Some(1), None, 1),
+        (None, Some(2), 2),
+        (Some(2), None, 2),
+    ] {
         let shape = Shape::Separate {
             controllers: 1,
             brokers: 3,
@@ -143,7 +146,7 @@ fn internal_topics_grow_only_to_the_default_factor_of_their_creation() {
             let has = format!("{TRANSACTIONS} has replication factor {factor},");
             eventually(Cluster::PATIENCE, "the warning", || {
                 let log = cluster.node(1).unwrap().log();
-                (log.contains(&advice) && log.contains(&has)).then_some(())
+                (factor == 3 || log.contains(&advice) && log.contains(&has)).then_some(())
             });
             eventually(Cluster::PATIENCE, "Metadata shows the factor", || {
                 (ask_for(cluster, TRANSACTIONS) == factor).then_some(())

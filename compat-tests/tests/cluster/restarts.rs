@@ -265,7 +265,7 @@ fn after_a_kill_of_all_no_broker_waits_for_its_old_session_but_a_copy_of_its_vol
 
 #[test]
 fn every_node_warns_at_its_start_of_a_min_insync_replicas_that_has_no_effect() {
-    for_highwater_cluster(&options(), |cluster| {
+    for_highwater_cluster(&options().set("min.insync.replicas", 2), |cluster| {
         for id in [1, cluster.shape().controllers()[0]] {
             assert!(
                 !cluster
@@ -275,12 +275,12 @@ fn every_node_warns_at_its_start_of_a_min_insync_replicas_that_has_no_effect() {
                     .contains("has no effect: the cluster")
             );
             cluster.stop(id).unwrap();
-            cluster.set_property(id, "min.insync.replicas", 3).unwrap();
+            cluster.set_property(id, "min.insync.replicas", 1).unwrap();
             cluster.start_again(id).unwrap();
             wait_for_log_line(
                 cluster,
                 id,
-                "--entity-default --add-config min.insync.replicas=3",
+                "--entity-default --add-config min.insync.replicas=1",
             );
         }
     });

@@ -352,6 +352,7 @@ fn brokers_log_in_at_a_controller_apart_and_forward_as_their_client() {
     let options = options(&files)
         .with_controller_apart()
         .set_on(1, "http.listeners", &http_address)
+        .set_on(1, "http.anonymous.access", "metrics")
         .set(
             "listener.security.protocol.map",
             "CLIENT:SASL_SSL,BROKER:SASL_SSL,CONTROLLER:SASL_SSL",

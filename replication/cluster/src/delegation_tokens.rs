@@ -194,7 +194,8 @@ impl DelegationTokenRecord {
         (record.into(), expiration_timestamp)
     }
 
-    fn removal(&self) -> MetadataRecord {
+    /// The record that removes this token.
+    pub fn removal(&self) -> MetadataRecord {
         let token_id = self.token_id.clone();
         RemoveDelegationTokenRecord { token_id }.into()
     }

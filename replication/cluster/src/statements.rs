@@ -263,8 +263,9 @@ fn kept_records<'a>(
     changed.map(record).collect()
 }
 
-/// For each key that at least half of the brokers have a note of, the commonest value. Brokers that were unregistered
-/// count only while there is no other.
+/// For each key that at least half of the brokers have a note of, the commonest value, and of equally common limits
+/// the widest. A cleanup policy needs more than half, because compaction removes records too. Brokers that were
+/// unregistered count only while there is no other.
 fn usual_notes(image: &ClusterImage) -> BTreeMap<&str, &str> {
     let brokers = image.brokers();
     let mut counts = BTreeMap::<&str, BTreeMap<&str, usize>>::new();
@@ -273,9 +274,16 @@ fn usual_notes(image: &ClusterImage) -> BTreeMap<&str, &str> {
     {
         *counts.entry(key).or_default().entry(value).or_default() += 1;
     }
-    counts.retain(|_, values| 2 * values.values().sum::<usize>() >= brokers.len());
+    counts.retain(|key, values| {
+        2 * values.values().sum::<usize>()
+            >= brokers.len() + usize::from(*key == "log.cleanup.policy")
+    });
+    // A negative limit is none.
+    let width = |value: &str| value.parse().map_or(0, i64::cast_unsigned);
     let commonest = counts.into_iter().filter_map(|(key, values)| {
-        let (value, _) = values.into_iter().max_by_key(|(_, count)| *count)?;
+        let (value, _) = values
+            .into_iter()
+            .max_by_key(|(value, count)| (*count, width(value)))?;
         Some((key, value))
     });
     commonest.collect()

@@ -56,7 +56,9 @@ fn each_change_has_one_line_with_its_user_and_without_a_secret() {
         ),
         (
             "acls --add --allow-principal User:é\nINFO --operation Read --topic t",
-            vec![r#"created an ACL: ALLOW READ on TOPIC LITERAL "t" for "User:é\nINFO" from "*""#],
+            vec![
+                r#"created an ACL: ALLOW READ on TOPIC LITERAL "t" for "User:é\u000aINFO" from "*""#,
+            ],
         ),
         (
             "consumer-groups --group g --reset-offsets --topic t:0 --to-earliest --execute",

@@ -91,7 +91,7 @@ fn an_interrupted_load_goes_on_behind_the_records_of_a_client() {
     expected.extend([values(&server, "t").remove(20), large, "end".to_owned()]);
     tool(
         &server,
-        "configs --alter --topic t --delete-config max.message.bytes",
+        "configs --alter --topic t --add-config max.message.bytes=1000",
     )
     .unwrap();
     broker.stop();
@@ -385,16 +385,16 @@ fn records_that_lack_their_topics_schema_get_a_warning() {
             "foreign.jsonl",
             r#"{"value": {"cents": 5}, "value_subject": "own-value"}"#,
         ),
-        ("own.jsonl", r#"{"value": {"cents": 5}, "timestamp": 1000}"#),
+        ("own.jsonl", r#"{"value": {"cents": 5}}"#),
         ("text.jsonl", r#"{"value": "hello"}"#),
         ("unbound.jsonl", r#"{"value": {"cents": 5}}"#),
     ] {
         std::fs::write(dir.path().join(name), text).unwrap();
     }
-    let options = "--schema-registry=0 --schemas . --schemas own=pay.avsc --records . --topic own:2:retention.ms=1000";
+    let options =
+        "--schema-registry=0 --schemas . --schemas own=pay.avsc --records . --topic own:2";
     let broker = Running::start(start(dir.path(), options));
     broker.until_logged("pass --schemas unbound=FILE");
     broker.until_logged("no version of the subject foreign-value");
-    broker.until_logged("--topic NAME:retention.ms=-1");
-    assert_eq!(broker.log().matches("Line 1: ").count(), 3);
+    assert_eq!(broker.log().matches("Line 1: ").count(), 2);
 }

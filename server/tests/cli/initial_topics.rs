@@ -50,8 +50,7 @@ fn topics_exist_when_the_broker_is_ready_and_a_later_start_only_adds_settings_th
         ("a:compact", "cleanup.policy=compact"),
         ("d:retention.ms=5", "retention.ms=5"),
     ] {
-        let said =
-            stderr(&start(dir.path(), &["--until-stdin-closes", "--topic", entry]).run_to_end());
+        let said = stderr(&start(dir.path(), &["--topic", entry]).run_to_end());
         let command = format!("--alter --topic {} --add-config {settings}", &entry[..1]);
         assert!(said.contains(&command), "{said}");
     }

@@ -33,7 +33,7 @@ fn start_and_stop(dir: &Path, options: &str) -> String {
 }
 
 fn refusal(dir: &Path, options: &str) -> String {
-    let output = node(dir, &format!("--port 0 --until-stdin-closes {options}")).run_to_end();
+    let output = node(dir, &format!("--port 0 {options}")).run_to_end();
     assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
     stderr(&output)
 }

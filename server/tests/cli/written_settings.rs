@@ -77,7 +77,7 @@ fn a_start_names_and_keeps_what_it_leaves_out_until_a_value_is_written() {
         );
     }
     let mut misspelt = node(dir.path(), "log.retention.days=365");
-    let said = stderr(&misspelt.arg("--until-stdin-closes").run_to_end());
+    let said = stderr(&misspelt.run_to_end());
     assert!(
         said.contains("write log.retention.ms=31536000000"),
         "{said}"
@@ -109,7 +109,7 @@ fn old_timestamps_expire_at_once_only_under_a_retention_that_somebody_has_chosen
 
     running.stop();
     let mut for_a_month = node(&data, "create.topics=unchosen:retention.ms=2592000000");
-    let said = stderr(&for_a_month.arg("--until-stdin-closes").run_to_end());
+    let said = stderr(&for_a_month.run_to_end());
     assert!(said.contains("could remove records"), "{said}");
 
     let (_running, server) = started(&data, QUICK_RETENTION);

@@ -78,6 +78,21 @@ fn a_new_broker_takes_the_value_of_most_others_and_changes_none_of_theirs() {
 }
 
 #[test]
+fn where_two_brokers_differ_a_new_one_takes_what_keeps_most() {
+    let compacts = Statement::Keeps {
+        key: "log.cleanup.policy".to_owned(),
+        value: Some("compact".to_owned()),
+    };
+    let image = started(&cluster_of(&[]), 1, &[keeps(Some("-1"))]);
+    let image = started(&image, 2, &[keeps(Some("2592000000")), compacts]);
+    let image = started(&image, 3, &[]);
+    assert_eq!(
+        Vec::from_iter(kept(&image, BrokerId(3))),
+        [(RETENTION, "-1")]
+    );
+}
+
+#[test]
 fn the_successor_of_the_only_broker_takes_its_value() {
     let image = started(&cluster_of(&[]), 1, &[keeps(Some("-1"))]);
     let gone = UnregisterBrokerRecord {

@@ -1,4 +1,5 @@
-//! Clears the marks of deleted SCRAM users that no node needs.
+//! Clears the marks of deleted SCRAM users that no node needs, and removes the delegation tokens of users who have left
+//! all JAAS entries.
 //!
 //! Each node lists the users of its JAAS entries in its registration, which stays while the node is down.
 //!
@@ -10,8 +11,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use highwater_replication::cluster::records::FeatureRange;
+use highwater_replication::cluster::records::{DelegationTokenRecord, FeatureRange};
 use highwater_replication::cluster::registration::ControllerRegistrationRequest;
+use highwater_replication::cluster::scram::ScramMechanism;
 use highwater_replication::cluster::{ClusterImage, ConfigResource, MetadataRecord};
 use highwater_storage::BrokerId;
 
@@ -28,6 +30,9 @@ use crate::voter_set::VoterSet;
 const FEATURE: &str = "highwater.jaas.users:";
 /// A name has at most 32,767 bytes.
 const USERS_PER_FEATURE: usize = 1000;
+/// The values of the note on a user who is in a JAAS entry, and on one who was.
+const LISTED: &str = "true";
+const LEFT: &str = "left";
 const RECENT_MARKS: usize = 100;
 const MAX_RECORDS: usize = 5000;
 /// The pause between sweeps, each of which reads all marks.
@@ -147,6 +152,15 @@ fn decide(
 ) -> (Vec<MetadataRecord>, BTreeSet<i32>) {
     let (notes, mut users) = (ScramNotes::of(image), JaasUsers::of(image, own, quorum));
     let noted = BTreeSet::from_iter(notes.with_prefix(IN_JAAS).map(|(digest, _)| digest));
+    let listed = notes
+        .with_prefix(IN_JAAS)
+        .filter(|(_, value)| *value == LISTED);
+    let listed = BTreeSet::from_iter(listed.map(|(digest, _)| digest));
+    let has_left = listed
+        .difference(&users.digests)
+        .copied()
+        .filter(|_| users.unknown_nodes.is_empty());
+    let has_left = BTreeSet::from_iter(has_left);
     let mut spare = Vec::from_iter(notes.with_prefix(DELETED));
     spare.retain(|(digest, _)| !noted.contains(digest) && !users.digests.contains(digest));
     spare.sort_by_cached_key(|(_, offset)| offset.parse::<i64>().ok());
@@ -159,12 +173,33 @@ fn decide(
     let is_registered = |id| image.broker(BrokerId(id)).is_some();
     let of_former_brokers = (notes.with_prefix(LISTENERS_CHANGED))
         .filter(|(id, _)| !id.parse().is_ok_and(is_registered));
-    let records = (users.digests.difference(&noted))
-        .map(|digest| (IN_JAAS, *digest, Some("true")))
+    let records = (users.digests.difference(&listed))
+        .map(|digest| (IN_JAAS, *digest, Some(LISTED)))
+        .chain(has_left.iter().map(|digest| (IN_JAAS, *digest, Some(LEFT))))
         .chain(spare.iter().map(|(digest, _)| (DELETED, *digest, None)))
         .chain(of_former_brokers.map(|(id, _)| (LISTENERS_CHANGED, id, None)))
         .map(|(prefix, rest, value)| record(format!("{prefix}{rest}"), value.map(str::to_owned)));
+    // The tokens come first, so that a user is not noted as gone while some are left.
+    let records = token_removals(image, &has_left).into_iter().chain(records);
     (records.take(MAX_RECORDS).collect(), users.unknown_nodes)
+}
+
+/// The records that remove the tokens of the users with these `digests`, unless they have a stored password.
+fn token_removals(image: &ClusterImage, digests: &BTreeSet<&str>) -> Vec<MetadataRecord> {
+    if digests.is_empty() {
+        return Vec::new();
+    }
+    let is_out = |principal: &str| {
+        principal.strip_prefix("User:").is_some_and(|user| {
+            let mut mechanisms = ScramMechanism::ALL.into_iter();
+            digests.contains(&*digest(user))
+                && mechanisms.all(|it| image.scram_credential(user, it).is_none())
+        })
+    };
+    let tokens = image
+        .delegation_tokens()
+        .filter(|it| is_out(&it.owner) || is_out(&it.requester));
+    tokens.map(DelegationTokenRecord::removal).collect()
 }
 
 /// Sweeps after changes of the metadata while this node, which registers as `own`, is the active controller. Runs
@@ -324,6 +359,32 @@ mod tests {
                 .all(|it| notes.was_deleted(it))
         );
         assert!(!notes.was_deleted("199") && !notes.was_deleted("alive"));
+    }
+
+    #[test]
+    fn a_user_loses_its_tokens_once_when_it_leaves_the_last_jaas_entry() {
+        let token = |user: &str| {
+            MetadataRecord::from(DelegationTokenRecord {
+                owner: format!("User:{user}"),
+                token_id: user.to_owned(),
+                ..Default::default()
+            })
+        };
+        let after_sweep = |cluster: &mut Cluster, own: &[&str], unknown: &[i32]| {
+            cluster.sweep(own, unknown);
+            cluster.0.delegation_tokens().count()
+        };
+        let mut cluster = Cluster::new();
+        cluster.register(cluster.features(&["dan"]));
+        cluster.write(vec![token("dan"), token("of a certificate")]);
+        assert_eq!(after_sweep(&mut cluster, &[], &[]), 2);
+        cluster.register(cluster.features(&[]));
+        assert_eq!(after_sweep(&mut cluster, &["dan"], &[]), 2);
+        assert_eq!(after_sweep(&mut cluster, &[], &[9]), 2);
+        assert_eq!(after_sweep(&mut cluster, &[], &[]), 1);
+        // The name may log in by another mechanism now.
+        cluster.write(vec![token("dan")]);
+        assert_eq!(after_sweep(&mut cluster, &[], &[]), 2);
     }
 
     #[test]

@@ -152,9 +152,11 @@ impl Shared {
         let principal = user.map_or_else(|| ANONYMOUS.to_owned(), |user| format!("User:{user}"));
         let mut what = format!("the schema registry makes a change: {method} {uri}");
         if method == Method::PUT {
-            // Without the white space, which could push the setting out of the line.
-            what.push(' ');
-            what.extend(String::from_utf8_lossy(body).split_whitespace());
+            // Only these, since other fields could push them out of the line.
+            let mut sent =
+                serde_json::from_slice::<serde_json::Map<_, _>>(body).unwrap_or_default();
+            sent.retain(|key, _| ["compatibility", "mode", "normalize"].contains(&key.as_str()));
+            what = format!("{what} {}", serde_json::Value::Object(sent));
         }
         if let Some(client) = head.extensions.get::<SocketAddr>() {
             Author::new(&principal, client.ip()).log(&what);

@@ -66,22 +66,22 @@ pub(super) async fn apply_to_existing_topics(broker: &Broker) -> Result<(), Stri
     Ok(())
 }
 
-/// Whether a log on this broker has records that are kept only because their age counts from their arrival, which even
-/// a longer retention ends.
+/// Whether the topic may have records that are kept only because their age counts from their arrival, which even a
+/// longer retention ends. A log that is not on this broker may.
 fn expires_by_timestamps(
     broker: &Broker,
     topic: &TopicImage,
     before: &LogConfig,
     after: &LogConfig,
 ) -> bool {
-    let indexes = (0..).take(topic.partitions.len());
-    let mut hosted = indexes.filter_map(|index| broker.replicas.partition(&topic.name, index).ok());
     let now_ms = broker.now_ms();
+    let may_expire = |index| match broker.replicas.partition(&topic.name, index) {
+        Ok(it) => it.log().would_expire(after, now_ms) && !it.log().would_expire(before, now_ms),
+        Err(_) => after.cleanup_policy.delete && after.retention_ms >= 0,
+    };
     before.ages_from_arrival
         && !after.ages_from_arrival
-        && hosted.any(|it| {
-            it.log().would_expire(after, now_ms) && !it.log().would_expire(before, now_ms)
-        })
+        && (0..).take(topic.partitions.len()).any(may_expire)
 }
 
 /// What users have set on `topic`.

@@ -7,6 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use compat_tests::cluster::{ClusterOptions, SmallDisk, for_highwater_cluster};
+use compat_tests::own_tools;
 use compat_tests::raw::{Acknowledgement, Batch, code};
 use serde_json::Value;
 
@@ -202,7 +203,12 @@ fn the_dashboard_has_data_and_each_alert_fires() {
             "ConsumerGroupLag",
             r#"consumergroup="shared", topic="orders""#,
         );
-        // That fills the window behind the rejected record.
+        let address = cluster.address(1).unwrap();
+        let give_up = format!(
+            "--bootstrap-server {address} --group shared --alter --delete-config errors.deadletterqueue.topic.name"
+        );
+        let ran = own_tools::run("configs", &Vec::from_iter(give_up.split(' ')), b"").unwrap();
+        assert_eq!(ran.status, 0, "{}", ran.err);
         consumer.acquire();
         unseen.fires("DeadLettersLost", &on(1));
         drop(consumer);

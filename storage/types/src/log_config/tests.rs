@@ -12,8 +12,16 @@ fn defaults_of_the_table_and_of_the_struct_are_the_same() {
         .collect();
     assert_eq!(
         LogConfig::from_overrides(&defaults, []).expect("defaults are valid"),
-        LogConfig::default()
+        of_plain_topic()
     );
+}
+
+/// The config of a topic for which nobody has chosen anything.
+fn of_plain_topic() -> LogConfig {
+    LogConfig {
+        ages_from_arrival: true,
+        ..LogConfig::default()
+    }
 }
 
 #[test]
@@ -118,7 +126,7 @@ fn tiered_storage_is_refused_and_its_other_settings_change_nothing() {
         ("remote.copy.lag.bytes", "5"),
         ("remote.log.delete.on.disable", "true"),
     ] {
-        assert_eq!(parse(key, value), Ok(LogConfig::default()), "{key}");
+        assert_eq!(parse(key, value), Ok(of_plain_topic()), "{key}");
     }
     assert!(parse("local.retention.ms", "-3").is_err());
 }

@@ -245,7 +245,7 @@ fn a_volume_of_another_image_that_stays_unused_is_named() {
         ("/var/lib/redpanda/data", "", Some("Redpanda's files")),
         ("/var/lib/redpanda", "", Some("Redpanda's files")),
         ("/kafka", "", Some("KAFKA_LOG_DIRS")),
-        ("/var/lib/kafka/data", "/tmp/logs", Some("KAFKA_LOG_DIRS")),
+        ("/var/lib/kafka/data", "/tmp/logs", None),
         ("/var/lib/kafka", "/var/lib/kafka/logs", None),
     ] {
         let arguments = format!("-v {point} -e KAFKA_LOG_DIRS={log_dirs} {MINIMAL}");

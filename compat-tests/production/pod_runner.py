@@ -34,7 +34,7 @@ class PodRunner:
         self.before_stop: Callable[[Json], None] = lambda _: None
         self.hosts = folder / "hosts"
         self._api, self._folder = api, folder
-        self._addresses = (f"10.244.0.{number}" for number in itertools.count(2))
+        self._host_numbers = itertools.count(2)
         self._ending = threading.Event()
         self._pods: dict[str, threading.Thread] = {}
         self.hosts.write_text("127.0.0.1 localhost\n")
@@ -95,7 +95,7 @@ class PodRunner:
         name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
         path = f"namespaces/{pod['metadata']['namespace']}/pods/{name}"
         [container] = pod["spec"]["containers"]
-        address = next(self._addresses)
+        address = f"10.244.0.{next(self._host_numbers)}"
         pod["status"] = {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}], "hostIP": "127.0.0.1"}
         self._api.call("PATCH", f"{path}/status", {"status": pod["status"]})
         self.starts.append(name)

@@ -90,8 +90,9 @@ jobs:
         with:
           toolchain: ${{ env.RUST }}
       - uses: Swatinem/rust-cache@v2
-      - run: cargo test --locked
-      - run: .ci/test-other-crates --locked
+      # Captured output is lost if a test hangs or aborts.
+      - run: cargo test --locked -- --no-capture
+      - run: .ci/test-other-crates --locked -- --no-capture
 
   # A job of its own, so that its failure holds back only the files for macOS.
   test-macos:
@@ -104,8 +105,8 @@ jobs:
         with:
           toolchain: ${{ env.RUST }}
       - uses: Swatinem/rust-cache@v2
-      - run: cargo test --locked
-      - run: .ci/test-other-crates --locked
+      - run: cargo test --locked -- --no-capture
+      - run: .ci/test-other-crates --locked -- --no-capture
 
   # Without a cache, so that nothing of an earlier run gets into a release.
   build-linux:

@@ -9,7 +9,7 @@
 # `unoptimised`, a suite tests the release build.
 
 parts=(library cluster security tools drill clients loads optimised memory simulation docker chart browser install python examples
-  damage power-cuts portable foreign-targets)
+  damage power-cuts portable)
 
 # Filters of test names, which divide a test program among the gate and the parts.
 gate_cli=(stored_data:: recovery::)
@@ -205,8 +205,4 @@ part_portable() {
   # The gate runs these modules as part of the suite raw.
   step "recorded responses" portable as_user cargo test --test recorded -- --skip=three_brokers::
   step "full disks" "${fallbacks[@]}" "${disk_full[@]}"
-}
-
-part_foreign-targets() {
-  step "types on macOS and ARM64" .ci/check-targets
 }

@@ -1,9 +1,9 @@
 """The crates that Cargo puts into a program, each with its notices."""
 
 import json
-import os
 import re
 import subprocess
+import tempfile
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -77,23 +77,32 @@ def component(package: dict[str, Any], apache: Notice) -> Component:
     return Component(name, terms, [*notices, *source_notices(folder, paths)], remark)
 
 
-def packages(manifest: Path, selection: Sequence[str], is_standard_library: bool = False) -> list[dict[str, Any]]:
-    """What the `selection` of `cargo tree` takes from outside its workspace, with macros but without build scripts."""
-    # The manifests of the standard library use unstable features of Cargo.
-    environment = os.environ | ({"RUSTC_BOOTSTRAP": "1"} if is_standard_library else {})
+def cargo(manifest: Path, *arguments: str) -> str:
+    command = ["cargo", *arguments, "--quiet", "--color=never", f"--manifest-path={manifest}"]
+    return subprocess.check_output(command, encoding="utf-8")
 
-    def cargo(*arguments: str) -> str:
-        command = ["cargo", *arguments, "--quiet", "--locked", "--color=never", f"--manifest-path={manifest}"]
-        return subprocess.run(command, env=environment, stdout=subprocess.PIPE, encoding="utf-8", check=True).stdout
 
+def packages(manifest: Path, name: str) -> list[dict[str, Any]]:
+    """What that package takes from outside its workspace, with macros but without build scripts."""
     # Only `cargo tree` leaves out the features that tests and other members of the workspace turn on.
-    tree = cargo("tree", *selection, "--edges=normal", "--prefix=none", *(f"--target={it}" for it in TARGETS))
+    targets = [f"--target={it}" for it in TARGETS]
+    tree = cargo(manifest, "tree", "--locked", f"--package={name}", "--edges=normal", "--prefix=none", *targets)
     used = {(words[0], words[1].removeprefix("v")) for line in tree.splitlines() if (words := line.split())}
     platforms = [f"--filter-platform={it}" for it in TARGETS]
-    metadata = json.loads(cargo("metadata", "--format-version=1", "--all-features", *platforms))
+    metadata = json.loads(cargo(manifest, "metadata", "--locked", "--format-version=1", "--all-features", *platforms))
     by_name = {(it["name"], it["version"]): it for it in metadata["packages"]}
     found = [by_name[it] for it in sorted(used)]
-    if is_standard_library:
-        # Some of its own crates are outside its workspace.
-        return [it for it in found if it["source"]]
     return [it for it in found if it["id"] not in metadata["workspace_members"]]
+
+
+def downloaded(versions: dict[str, str]) -> list[dict[str, Any]]:
+    """These crates of the registry, by their names."""
+    lines = ["[workspace]", "[package]", 'name = "wanted"', 'edition = "2024"', "[lib]", 'path = "lib.rs"']
+    for name, version in versions.items():
+        lines += [f"[dependencies.{name}]", f'version = "={version}"', "default-features = false"]
+    with tempfile.TemporaryDirectory() as folder:
+        manifest = Path(folder, "Cargo.toml")
+        manifest.write_text("\n".join(lines))
+        metadata = json.loads(cargo(manifest, "metadata", "--format-version=1"))
+    by_name = {(it["name"], it["version"]): it for it in metadata["packages"]}
+    return [by_name[it] for it in versions.items()]

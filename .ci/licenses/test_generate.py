@@ -8,6 +8,7 @@ import pytest
 from crates import Component, UnknownLicenseError, component
 from generate import ROOT, paragraphs
 from notices import Notice, comments_with_copyright
+from toolchain import COPIED, crate_versions, own_notices
 
 APACHE = Notice("the standard text", "Apache License")
 TERMS = 'Provided "AS\nIS".'
@@ -77,9 +78,24 @@ def test_the_same_words_stand_once() -> None:
     assert "c: MIT\n    LICENSE [2]\n" in output
 
 
+def test_a_library_of_the_toolchain_has_the_version_of_its_own_sources(tmp_path: Path) -> None:
+    sources = {"hashbrown": "hashbrown-0.1.0", "cfg_if": "cfg-if-1.2.3", "getopts": "getopts-1.0.0", "std": "std"}
+    for name, folder in sources.items():
+        (tmp_path / f"lib{name}-1f.rmeta").write_text(f"/a/other-9.0.0/src/lib.rs /a/{folder}/src/lib.rs")
+    assert crate_versions(tmp_path) == COPIED | {"hashbrown": "0.1.0", "cfg-if": "1.2.3"}
+
+
+def test_a_toolchain_that_tells_nothing_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(UnknownLicenseError, match="which crates"):
+        crate_versions(tmp_path)
+    with pytest.raises(UnknownLicenseError, match="no licence"):
+        own_notices(tmp_path)
+
+
 def test_the_file_has_what_is_in_the_binary_and_nothing_of_the_tests() -> None:
     text = (ROOT / "THIRD-PARTY-LICENSES.txt").read_text("utf-8")
     holders = ["Jason Evans", "Meta Platforms", "Yann Collet", "The BoringSSL Authors", "Apache Software Foundation"]
+    holders += ["Unicode, Inc", "The Crossbeam Project Developers", "Sun Microsystems"]
     assert [it for it in holders if it not in text] == []
     crates = set(re.findall(r"^([\w-]+) \d\S*: ", text.partition("Part 2")[0], re.MULTILINE))
     # One each of only Linux, only macOS, the standard library, and those without a licence file.

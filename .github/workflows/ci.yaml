@@ -21,8 +21,6 @@ concurrency:
 env:
   # `rust-version` of Cargo.toml.
   RUST: "1.100"
-  # The version of .ci/cross-rustc, whose standard library THIRD-PARTY-LICENSES.txt describes.
-  RELEASE_RUST: "1.96.0"
   PYTHON: "3.15"
   GO: "1.27"
   JAVA: "25"
@@ -122,6 +120,11 @@ jobs:
           tag=$GITHUB_REF_NAME
           [ "$GITHUB_REF_TYPE" = tag ] || tag=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
           .ci/release-notes "$tag" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA" >target/notes.md
+      - uses: dtolnay/rust-toolchain@v1
+        with:
+          toolchain: ${{ env.RUST }}
+          targets: aarch64-unknown-linux-gnu
+          components: llvm-tools
       - uses: actions/setup-python@v7
         with:
           python-version: ${{ env.PYTHON }}
@@ -132,7 +135,6 @@ jobs:
       - uses: stCarolas/setup-maven@v5
         with:
           maven-version: ${{ env.MAVEN }}
-      - uses: mamba-org/setup-micromamba@v3
       - uses: docker/setup-qemu-action@v4
       - run: docker/release
       - name: Test the wheel for x86-64, whose binary is also that of the archive
@@ -173,7 +175,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: dtolnay/rust-toolchain@v1
         with:
-          toolchain: ${{ env.RELEASE_RUST }}
+          toolchain: ${{ env.RUST }}
       - uses: actions/setup-python@v7
         with:
           python-version: ${{ env.PYTHON }}

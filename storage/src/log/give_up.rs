@@ -184,7 +184,7 @@ impl Log {
             epoch_at: &|offset| self.epoch_to_check(offset),
             ..Replay::to_the_end(&dir, offset)
         };
-        let mut producers = ProducerStateManager::new(self.topic_partition.clone());
+        let mut producers = ProducerStateManager::keeping(self.topic_partition.clone(), []);
         let mut found = BTreeSet::new();
         let skipped = Self::rebuild_producers(
             &mut producers,

@@ -245,9 +245,12 @@ impl OpenLog {
         behind: &[Arc<Segment>],
         last: &BatchHeader,
     ) -> Result<UnendedTxns, StorageError> {
-        let mut producers = ProducerStateManager::new(self.topic_partition.clone());
-        let replay = Replay::to_the_end(&self.dir, last.next_offset());
         let segments = SegmentList::new(before.to_vec());
+        let offsets = last.next_offset()..i64::MAX;
+        let aborted_later = readable(find_aborted(&segments, offsets, usize::MAX))?;
+        let needed = aborted_later.iter().map(|txn| txn.producer_id);
+        let mut producers = ProducerStateManager::keeping(self.topic_partition.clone(), needed);
+        let replay = Replay::to_the_end(&self.dir, last.next_offset());
         Log::rebuild_producers(&mut producers, &segments, &replay, |_, _| {})?;
         let mut unended = UnendedTxns::new();
         for (producer_id, entry) in producers.entries() {
@@ -264,11 +267,7 @@ impl OpenLog {
         }
         // The index of a segment that was cut short still lists its aborts. A consumer takes a producer's batches for
         // aborted until it meets such a marker, and so would skip committed ones behind the hole.
-        for txn in readable(find_aborted(
-            &segments,
-            last.next_offset()..i64::MAX,
-            usize::MAX,
-        ))? {
+        for txn in aborted_later {
             let known = producers.last_entry(txn.producer_id);
             unended.entry(txn.producer_id).or_insert(Unended {
                 producer_epoch: known.map_or(0, |entry| entry.producer_epoch),

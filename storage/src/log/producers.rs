@@ -141,9 +141,13 @@ impl Log {
             end_offset,
             ..Replay::to_the_end(dir, end_offset - 1)
         };
-        let mut producers = ProducerStateManager::new(self.topic_partition.clone());
+        // All others have expired, or are in a file of evicted producers.
+        let needed = self.writer.lock().producers.ids_in_memory();
+        let mut producers = ProducerStateManager::keeping(self.topic_partition.clone(), needed);
         let segments = SegmentList::new(gone.to_vec());
         Self::rebuild_producers(&mut producers, &segments, &replay, |_, _| {})?;
+        // What is left of the others may be a part of their state, which would count before their files.
+        producers.remove_unneeded();
         snapshot_file::write_snapshot(dir, end_offset, &producers.snapshot(), true).map(drop)
     }
 

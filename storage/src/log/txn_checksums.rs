@@ -108,7 +108,7 @@ impl Log {
         let draft = segment.txn_index.draft().map_err(failed)?;
         let mut written = Ok(());
         let skipped = Self::rebuild_producers(
-            &mut ProducerStateManager::new(self.topic_partition.clone()),
+            &mut ProducerStateManager::keeping(self.topic_partition.clone(), []),
             &SegmentList::new(up_to_it.to_vec()),
             &replay,
             |holder, txn| {

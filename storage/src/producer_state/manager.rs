@@ -1,6 +1,6 @@
 //! All producers of a partition.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use highwater_host::memory::Tally;
@@ -70,6 +70,8 @@ pub struct ProducerStateManager {
     last_snapshot_offset: i64,
     /// `None` in a log that belongs to no broker, which has no limit.
     memory: Option<(Arc<ProducerMemory>, Tally)>,
+    /// In a replay beside the log's own state: the producers that it keeps even without an open transaction.
+    needed: Option<BTreeSet<i64>>,
     /// How many producers there were when [`thin_out`](Self::thin_out) last looked, or fewer if some have gone since.
     thinned_len: usize,
     /// The time and the end of the log at which [`remove_idle`](Self::remove_idle) began to watch.
@@ -80,6 +82,18 @@ impl ProducerStateManager {
     /// No producers, at the start of an empty log.
     pub fn new(topic_partition: TopicPartition) -> Self {
         Self::within(topic_partition, None)
+    }
+
+    /// For a replay beside the log's own state. It keeps only the `needed` producers and those with an open transaction,
+    /// so its memory does not grow with the log.
+    pub(crate) fn keeping(
+        topic_partition: TopicPartition,
+        needed: impl IntoIterator<Item = i64>,
+    ) -> Self {
+        Self {
+            needed: Some(needed.into_iter().collect()),
+            ..Self::new(topic_partition)
+        }
     }
 
     /// As [`new`](Self::new), and counted in `memory`.
@@ -98,6 +112,7 @@ impl ProducerStateManager {
             map_end_offset: 0,
             last_snapshot_offset: 0,
             memory: memory.map(|it| (Arc::clone(it), Tally::new(&it.account))),
+            needed: None,
             thinned_len: 0,
             watched_since: None,
         }
@@ -427,6 +442,12 @@ impl ProducerStateManager {
         self.producers
             .iter()
             .map(|(producer_id, entry)| (*producer_id, entry))
+    }
+
+    /// The producers that a snapshot would have.
+    pub(crate) fn ids_in_memory(&self) -> Vec<i64> {
+        let ids = self.producers.keys().chain(self.evicted.waiting.keys());
+        ids.copied().collect()
     }
 
     pub fn len(&self) -> usize {

@@ -3,6 +3,9 @@
 use highwater_host::memory::{Account, Bound, NodeMemory};
 
 use super::*;
+use crate::log::producers::Replay;
+use crate::producer_state::ProducerStateManager;
+use crate::producer_state::snapshot_file::{list_snapshots, read_snapshot};
 
 const PRODUCERS: i64 = 1500;
 /// The producers that the memory has room for.
@@ -160,6 +163,42 @@ fn deleted_files_are_rebuilt_at_startup() {
     }
     drop((logs, log));
     assert_retries_are_recognised(&start(root.path()).1, 2 * PRODUCERS);
+}
+
+#[test]
+fn a_rebuilt_snapshot_has_no_more_producers_than_the_memory_and_loses_none() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (logs, log) = start(root.path());
+    replicate_all(&log);
+    let lost = list_snapshots(&log.dir()).expect("listed");
+    for (_, path) in &lost {
+        std::fs::remove_file(path).expect("removed");
+    }
+    let (last_roll, path) = lost.last().expect("a roll");
+    log.set_high_watermark(log.log_end_offset());
+    log.follow_log_start_offset(*last_roll).expect("moved");
+    log.enforce_retention(NOW_MS).expect("enforced");
+    assert!(read_snapshot(path).expect("rebuilt").entries.len() < 2 * ROOM);
+
+    drop((logs, log));
+    let (_logs, log) = start(root.path());
+    for id in (0..2 * PRODUCERS).step_by(2) {
+        let retry = append(&log, &numbered(id, 1)).expect("answered");
+        assert_eq!((retry.base_offset, retry.duplicate), (id + 1, true));
+    }
+}
+
+#[test]
+fn a_replay_beside_the_log_forgets_the_producers_that_it_does_not_need_as_it_goes() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (_logs, log) = start(root.path());
+    replicate_all(&log);
+    let mut producers = ProducerStateManager::keeping(log.topic_partition.clone(), [2]);
+    let (dir, segments) = (log.dir(), log.segments.load_full());
+    let replay = Replay::to_the_end(&dir, 0);
+    Log::rebuild_producers(&mut producers, &segments, &replay, |_, _| {}).expect("replayed");
+    assert!(producers.len() < 20, "{}", producers.len());
+    assert_eq!(producers.last_sequence(2, 0), Some(1));
 }
 
 #[test]

@@ -66,8 +66,11 @@ impl ProducerStateManager {
     /// leader refuses, so that a restart evicts nobody who may be at work.
     pub(crate) fn thin_out(&mut self, now_ms: i64) {
         let is_due = self.len() > self.thinned_len + self.thinned_len / 8 + ALWAYS_SPARED;
-        let Some((memory, _)) = self.memory.as_ref().filter(|_| is_due) else {
+        if !is_due {
             return;
+        }
+        let Some((memory, _)) = &self.memory else {
+            return self.remove_unneeded();
         };
         let memory = Arc::clone(memory);
         self.remove_oldest(
@@ -85,6 +88,15 @@ impl ProducerStateManager {
             }
         }
         self.thinned_len = self.len();
+    }
+
+    /// Forgets the producers that a replay [does not keep](Self::keeping).
+    pub(crate) fn remove_unneeded(&mut self) {
+        if let Some(needed) = &self.needed {
+            (self.producers)
+                .retain(|id, it| it.current_txn_first_offset.is_some() || needed.contains(id));
+            self.thinned_len = self.len();
+        }
     }
 
     /// For want of memory: evicts the older half of the producers, but not this log's part of those that are assured.

@@ -101,12 +101,13 @@ def fill_in_transaction(bootstrap: str, topic: str) -> None:
 
 
 def flood(bootstrap: str, topic: str) -> None:
-    """Writes small batches to three partitions with acks=1, until one is refused."""
-    settings = {"acks": 1, "enable.idempotence": False, "retries": 0, "batch.size": 20_000}
-    bulk = Deliveries(bootstrap, **settings, **{"queue.buffering.max.kbytes": 20_000})
+    """Writes batches of one record to three partitions with acks=1, until one is refused."""
+    settings = {"acks": 1, "enable.idempotence": False, "retries": 0, "batch.size": 300_000}
+    # A leader may hold each request for a second, and one that is 60 s old times out. So at most 40 are under way.
+    bulk = Deliveries(bootstrap, **settings, **{"queue.buffering.max.messages": 40})
     while not bulk.errors:
         for partition in range(3):
-            bulk.send(topic, bytes(10_000), partition=partition)
+            bulk.send(topic, bytes(250_000), partition=partition)
         bulk.producer.poll(0)
     bulk.producer.flush(60)
     say(error=",".join(bulk.errors))

@@ -259,12 +259,11 @@ fn a_leader_with_room_stops_producers_before_it_loses_the_followers_that_it_need
     });
 }
 
-/// Followers copy one batch with each fetch. They stay in the ISR however long that takes on a busy machine, since a
-/// leader waits for no others.
+/// Followers copy one batch in each round trip. So the network sets their pace, and not the machine's load.
 fn slow_followers() -> ClusterOptions {
-    ALL.iter().fold(ClusterOptions::new(), |options, id| {
-        let options = options.set_on(*id, "replica.fetch.max.bytes", 1);
-        options.set_on(*id, "replica.lag.time.max.ms", 86_400_000)
+    let options = ClusterOptions::new().with_distance(Duration::from_millis(20));
+    ALL.iter().fold(options, |options, id| {
+        options.set_on(*id, "replica.fetch.max.bytes", 1)
     })
 }
 

@@ -151,6 +151,8 @@ def transact() -> None:
         producer.init_transactions(PATIENCE)
         return producer
 
+    # Waits for the offsets topic. A producer that asks for a group's coordinator earlier may hang (FINDINGS.md).
+    stored_offsets("transactions", 0)
     producer = new_producer()
     for number, client, offset in offsets("transactions", 0.01):
         outcomes[number] = None

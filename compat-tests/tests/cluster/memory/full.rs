@@ -13,9 +13,26 @@ use crate::metrics::page::get;
 
 const PARTITIONS: i32 = 100;
 
-/// Runs `fill` beside two clients that scrape all the time. Then clients that were there before are served, also after
-/// a crash. The kernel kills the broker if it takes more than its memory.
-fn in_container(name: &str, fill: impl Fn(&Cluster) + Sync) {
+/// Runs `fill` beside two clients that scrape the HTTP `port` all the time. Their last scrapes have ended afterwards.
+fn beside_scrapes<T: Send>(port: u16, fill: impl FnOnce() -> T + Send) -> T {
+    let is_full = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        for _ in 0..2 {
+            scope.spawn(|| {
+                while !is_full.load(Relaxed) && get(port, "/metrics").is_ok() {
+                    std::thread::sleep(std::time::Duration::from_millis(500));
+                }
+            });
+        }
+        let filled = scope.spawn(fill).join();
+        is_full.store(true, Relaxed);
+        filled.unwrap()
+    })
+}
+
+/// Runs `fill`, which gets the HTTP port. Then clients that were there before are served, also after a crash. The kernel
+/// kills the broker if it takes more than its memory.
+fn in_container(name: &str, fill: impl Fn(&Cluster, u16)) {
     let Some(cgroup) = Cgroup::new(name, 256 * MIB) else {
         assert!(compat_tests::may_skip(), "no control group can be made");
         return compat_tests::report_skipped("only root may make a control group");
@@ -44,19 +61,7 @@ fn in_container(name: &str, fill: impl Fn(&Cluster) + Sync) {
             code::NONE
         );
 
-        let is_full = AtomicBool::new(false);
-        std::thread::scope(|scope| {
-            for _ in 0..2 {
-                scope.spawn(|| {
-                    while !is_full.load(Relaxed) && get(ports[&1], "/metrics").is_ok() {
-                        std::thread::sleep(std::time::Duration::from_millis(500));
-                    }
-                });
-            }
-            let filled = scope.spawn(|| fill(cluster)).join();
-            is_full.store(true, Relaxed);
-            filled.unwrap();
-        });
+        fill(cluster, ports[&1]);
         for sequence in [1, 2] {
             if sequence == 2 {
                 cluster.kill(1).unwrap();
@@ -90,42 +95,45 @@ fn in_container(name: &str, fill: impl Fn(&Cluster) + Sync) {
 
 #[test]
 fn after_a_flood_of_groups_every_other_kind_gets_its_share() {
-    in_container("groups", |cluster| {
-        let connection = &mut cluster.connect(1).unwrap();
-        assert!(flood::groups(connection, PARTITIONS, 0..) > 6_000);
-        connection
-            .call(7, &create_topic_request("new", PARTITIONS, 1))
-            .unwrap();
-        cluster.wait_for_leader_and_isr("new", 0, 1, &[1]);
-        assert_eq!(
-            flood::producers(connection, PARTITIONS, flood::short_lived().take(200)),
-            200
-        );
-        flood::fetch_sessions(connection, PARTITIONS);
-        flood::transactional_ids(connection);
-        flood::producers(connection, PARTITIONS, flood::short_lived().skip(200));
-        flood::topics(connection);
-        assert!(flood::members(connection, |it| it % 6_000) > 10);
+    in_container("groups", |cluster, port| {
+        beside_scrapes(port, || {
+            let connection = &mut cluster.connect(1).unwrap();
+            assert!(flood::groups(connection, PARTITIONS, 0..) > 6_000);
+            connection
+                .call(7, &create_topic_request("new", PARTITIONS, 1))
+                .unwrap();
+            cluster.wait_for_leader_and_isr("new", 0, 1, &[1]);
+            assert_eq!(
+                flood::producers(connection, PARTITIONS, flood::short_lived().take(200)),
+                200
+            );
+            flood::fetch_sessions(connection, PARTITIONS);
+            flood::transactional_ids(connection);
+            flood::producers(connection, PARTITIONS, flood::short_lived().skip(200));
+            flood::topics(connection);
+            assert!(flood::members(connection, |it| it % 6_000) > 10);
+        });
     });
 }
 
 #[test]
 fn beside_the_most_partitions_every_other_kind_gets_its_share() {
-    in_container("partitions", |cluster| {
+    in_container("partitions", |cluster, port| {
         let connection = &mut cluster.connect(1).unwrap();
-        assert!(flood::topics(connection) > 90);
-        let sessions = flood::share_groups(cluster, PARTITIONS as usize);
-        assert!(sessions.len() > 50);
-        assert!(flood::fetch_sessions(connection, PARTITIONS) > 100);
-        // So close to the mark, what a scrape takes can refuse a request for a moment. Clients try again.
-        eventually(Cluster::PATIENCE, "300 groups", || {
-            (flood::groups(connection, PARTITIONS, 0..300) == 300).then_some(())
+        let _sessions = beside_scrapes(port, || {
+            assert!(flood::topics(connection) > 90);
+            let sessions = flood::share_groups(cluster, PARTITIONS as usize);
+            assert!(sessions.len() > 50);
+            assert!(flood::fetch_sessions(connection, PARTITIONS) > 100);
+            sessions
         });
-        eventually(Cluster::PATIENCE, "300 producers", || {
-            (flood::producers(connection, PARTITIONS, flood::short_lived()) > 300).then_some(())
+        // The memory of a scrape counts too, and so close to the mark it would decide what is refused.
+        assert_eq!(flood::groups(connection, PARTITIONS, 0..300), 300);
+        assert!(flood::producers(connection, PARTITIONS, flood::short_lived()) > 300);
+        beside_scrapes(port, || {
+            flood::transactional_ids(connection);
+            flood::groups(connection, PARTITIONS, 0..);
+            flood::members(connection, |it| it % 300);
         });
-        flood::transactional_ids(connection);
-        flood::groups(connection, PARTITIONS, 0..);
-        flood::members(connection, |it| it % 300);
     });
 }

@@ -9,8 +9,6 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use kafka_protocol::messages::MetadataRequest;
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
@@ -18,7 +16,7 @@ use crate::apache_kafka::JvmStart;
 pub use crate::node::BrokerKind;
 use crate::node::{JavaOptions, Node};
 use crate::process::free_port;
-use crate::raw::{Connection, topic_name};
+use crate::raw::Connection;
 
 /// How a broker is started: server properties over the harness's own, and where its data lies.
 #[derive(Debug, Clone)]
@@ -201,24 +199,14 @@ impl Broker {
         self.address().to_string()
     }
 
-    /// Whether every partition of these topics has a leader in the broker's metadata; Apache Kafka answers
-    /// CreateTopics before that.
+    /// Waits until the broker serves so many partitions of a topic.
     ///
-    /// # Errors
-    /// When the broker does not answer.
-    pub fn serves<'a>(&self, topics: impl IntoIterator<Item = &'a str>) -> Result<bool> {
-        let topics = topics
-            .into_iter()
-            .map(|name| MetadataRequestTopic::default().with_name(Some(topic_name(name))));
-        let request = MetadataRequest::default()
-            .with_topics(Some(topics.collect()))
-            .with_allow_auto_topic_creation(false);
-        let reply = Connection::open(self.address())?.call(9, &request)?;
-        Ok(!reply.brokers.is_empty()
-            && reply.topics.iter().all(|topic| {
-                let mut partitions = topic.partitions.iter();
-                topic.error_code == 0 && partitions.all(|p| p.error_code == 0 && p.leader_id.0 >= 0)
-            }))
+    /// # Panics
+    /// When it does not in time.
+    #[track_caller]
+    pub fn wait_until_served(&self, topic: &str, partitions: i32) {
+        let mut connection = Connection::open(self.address()).expect("the broker listens");
+        connection.wait_until_served(topic, partitions);
     }
 
     /// The (first) log directory.

@@ -13,6 +13,7 @@ mod patch;
 mod requests;
 mod share_consumer;
 mod streams_member;
+mod topic_waits;
 mod txn_producer;
 
 pub use batch::{

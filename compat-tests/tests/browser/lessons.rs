@@ -149,7 +149,9 @@ fn leaving_at_any_stage_restores_the_users_settings_and_removes_the_faults() {
     // While a write waits on a connection that the restart of its broker closes.
     run_steps(&playground, "after-append", 0);
     playground.act(NEXT);
-    thread::sleep(Duration::from_millis(1500));
+    eventually(PATIENCE, "the leader has the record", || {
+        (playground.rows()["broker/1"]["log_end_offset"] == 1).then_some(())
+    });
     playground.act(LEAVE);
     assert_restored(&playground, &settings);
 

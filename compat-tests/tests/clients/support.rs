@@ -361,17 +361,15 @@ pub(crate) fn create_topic(
     partitions: i32,
     configs: &[(&str, &str)],
 ) {
-    let partitions = partitions.to_string();
+    let count = partitions.to_string();
     let configs: Vec<String> = configs
         .iter()
         .map(|(key, value)| format!("{key}={value}"))
         .collect();
-    let mut args = vec!["--create", "--topic", topic, "--partitions", &partitions];
+    let mut args = vec!["--create", "--topic", topic, "--partitions", &count];
     for config in &configs {
         args.extend(["--config", config]);
     }
     tool(broker, "topics", &args);
-    eventually(LIMIT, "leaders of the new topic", || {
-        broker.serves([topic]).unwrap_or(false).then_some(())
-    });
+    broker.wait_until_served(topic, partitions);
 }

@@ -100,7 +100,7 @@ fn a_change_that_the_successor_of_a_killed_controller_commits_is_not_refused() {
             [code::NONE, code::REQUEST_TIMED_OUT].contains(&error),
             "{created:?}"
         );
-        until("the topic exists", || partitions(cluster, "new") == 1);
+        cluster.connect(1).unwrap().wait_until_served("new", 1);
     });
 }
 
@@ -162,7 +162,7 @@ fn changes_that_queue_at_a_broker_survive_the_orderly_stop_of_the_controller() {
                 }
             })
         }));
-        until("they have begun", || partitions(cluster, "t0-0") == 1);
+        cluster.connect(1).unwrap().wait_until_served("t0-0", 1);
         cluster.stop(active).unwrap();
         for client in clients {
             client.join().unwrap();

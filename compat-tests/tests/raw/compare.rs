@@ -12,7 +12,7 @@ use regex::Regex;
 use crate::requests::{Subject, latest, variants};
 use crate::support::{
     NOW_MS, batch, connect, create_topic, produce_ok, wait_for_coordinator,
-    wait_for_share_coordinator, wait_for_transaction_coordinator, wait_until_served,
+    wait_for_share_coordinator, wait_for_transaction_coordinator,
 };
 use crate::versions::SERVED;
 
@@ -87,7 +87,7 @@ pub(crate) fn subject_at(broker: &Broker, name: &str, timestamp: i64) -> Subject
     }
     let group = format!("{name}-group");
     wait_for_coordinator(broker, &group);
-    wait_until_served(broker, &topic, 2);
+    broker.wait_until_served(&topic, 2);
     wait_for_transaction_coordinator(broker);
     wait_for_share_coordinator(broker, &format!("{group}-stored"), topic_id);
     Subject {

@@ -271,7 +271,7 @@ fn leader_epochs_are_compared() {
         // A restart elects the leader anew, and may raise the epoch.
         broker.stop().unwrap();
         broker.start_again().unwrap();
-        crate::support::wait_until_served(broker, topic, 1);
+        broker.wait_until_served(topic, 1);
         let mut connection = connect(broker);
         let epoch = crate::support::metadata(&mut connection, topic).partitions[0].leader_epoch;
         let with = |current: i32| {

@@ -13,7 +13,7 @@ use kafka_protocol::messages::{BrokerId, DeleteRecordsRequest, OffsetForLeaderEp
 
 use crate::support::{
     NOW_MS, batch, batch_ranges, code, connect, create_topic, create_topic_with, fetch, gzip,
-    list_offsets, list_offsets_request, produce_ok, topic_name, wait_until_served,
+    list_offsets, list_offsets_request, produce_ok, topic_name,
 };
 
 const LATEST: i64 = -1;
@@ -165,7 +165,7 @@ fn timestamp_look_up_crosses_segments_and_a_restart() {
         check(&mut connection);
         broker.kill().unwrap();
         broker.start_again().unwrap();
-        wait_until_served(broker, topic, 1);
+        broker.wait_until_served(topic, 1);
         check(&mut connect(broker));
     });
 }
@@ -252,7 +252,7 @@ fn epoch_end_offsets_are_told() {
         produce_ok(&mut connect(broker), topic, 0, batch(3).encode());
         broker.stop().unwrap();
         broker.start_again().unwrap();
-        wait_until_served(broker, topic, 1);
+        broker.wait_until_served(topic, 1);
         let mut connection = connect(broker);
         produce_ok(&mut connection, topic, 0, batch(2).encode());
         let current = crate::support::metadata(&mut connection, topic).partitions[0].leader_epoch;
@@ -338,7 +338,7 @@ fn delete_records_moves_the_start_and_only_forward() {
         check(&mut connection);
         broker.stop().unwrap();
         broker.start_again().unwrap();
-        wait_until_served(broker, topic, 1);
+        broker.wait_until_served(topic, 1);
         let mut connection = connect(broker);
         check(&mut connection);
         // All of it; the end stays.
@@ -348,7 +348,7 @@ fn delete_records_moves_the_start_and_only_forward() {
         assert_eq!(fetch(&mut connection, topic, 0, 20).error_code, code::NONE);
         broker.stop().unwrap();
         broker.start_again().unwrap();
-        wait_until_served(broker, topic, 1);
+        broker.wait_until_served(topic, 1);
         let mut connection = connect(broker);
         assert_eq!(list_offsets(&mut connection, topic, 0, EARLIEST).offset, 20);
         assert_eq!(produce_ok(&mut connection, topic, 0, batch(1).encode()), 20);

@@ -10,7 +10,6 @@ use compat_tests::raw::Connection;
 
 use crate::support::{
     batch, batch_ranges, code, connect, create_topic, fetch, list_offsets, produce_ok,
-    wait_until_served,
 };
 
 /// Batches in each topic, of two records.
@@ -184,7 +183,7 @@ fn logs_with_a_damaged_end_are_truncated_and_rebuilt() {
         broker.start_again().unwrap();
         for damage in DAMAGES {
             let topic = damage.name;
-            wait_until_served(broker, topic, 1);
+            broker.wait_until_served(topic, 1);
             let mut connection = connect(broker);
             let expected: Vec<_> = (0..damage.left).map(|i| (2 * i, 2 * i + 1)).collect();
             assert_eq!(offsets(&mut connection, topic), expected, "{topic}");
@@ -206,7 +205,7 @@ fn logs_with_a_damaged_end_are_truncated_and_rebuilt() {
         broker.stop().unwrap();
         broker.start_again().unwrap();
         for damage in DAMAGES {
-            wait_until_served(broker, damage.name, 1);
+            broker.wait_until_served(damage.name, 1);
             let found = offsets(&mut connect(broker), damage.name);
             assert_eq!(found.len() as i64, damage.left + 1, "{}", damage.name);
         }
@@ -228,7 +227,7 @@ fn acknowledged_records_are_there_after_kill() {
             }
             broker.kill().unwrap();
             broker.start_again().unwrap();
-            wait_until_served(broker, "killed", 3);
+            broker.wait_until_served("killed", 3);
             let mut connection = connect(broker);
             for partition in 0..3 {
                 let end = list_offsets(&mut connection, "killed", partition, -1).offset;
@@ -280,7 +279,7 @@ fn everything_expired_keeps_the_end() {
         );
         broker.stop().unwrap();
         broker.start_again().unwrap();
-        wait_until_served(broker, topic, 1);
+        broker.wait_until_served(topic, 1);
         let mut connection = connect(broker);
         assert_eq!(list_offsets(&mut connection, topic, 0, -2).offset, 10);
         assert_eq!(list_offsets(&mut connection, topic, 0, -1).offset, 10);

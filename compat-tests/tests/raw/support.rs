@@ -89,18 +89,8 @@ pub(crate) fn create_topic_with(
         code::NONE,
         "create {name}: {reply:?}"
     );
-    wait_until_served(broker, name, partitions);
+    broker.wait_until_served(name, partitions);
     reply.topics[0].topic_id
-}
-
-/// Waits until each partition of a topic answers for its leader.
-pub(crate) fn wait_until_served(broker: &Broker, name: &str, partitions: i32) {
-    let mut connection = connect(broker);
-    eventually(PATIENCE, "the topic is served", || {
-        (0..partitions)
-            .all(|p| list_offsets(&mut connection, name, p, -1).error_code == code::NONE)
-            .then_some(())
-    });
 }
 
 /// Deletes a topic and waits until the broker no longer knows it.
@@ -117,10 +107,7 @@ pub(crate) fn delete_topic(broker: &Broker, name: &str) {
         code::NONE,
         "delete {name}: {reply:?}"
     );
-    eventually(PATIENCE, "the topic is gone", || {
-        let found = list_offsets(&mut connection, name, 0, -1).error_code;
-        (found == code::UNKNOWN_TOPIC_OR_PARTITION).then_some(())
-    });
+    connection.wait_until_gone(name);
 }
 
 /// The answer to Metadata for one topic, without creating it.

@@ -2,7 +2,6 @@
 
 use std::num::NonZeroU32;
 
-use compat_tests::process::eventually;
 use compat_tests::raw::{Connection, code, s, topic_name};
 use compat_tests::security::{Login, Mechanism};
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -19,8 +18,6 @@ use kafka_protocol::messages::{
     AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest,
     CreateTopicsRequest, DeleteAclsRequest, IncrementalAlterConfigsRequest,
 };
-
-use crate::support::{LIMIT, end_offset};
 
 pub(crate) const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 pub(crate) const UNACCEPTABLE_CREDENTIAL: i16 = 93;
@@ -163,9 +160,7 @@ pub(crate) fn create_topics(admin: &mut Connection, names: &[&str]) {
         assert_eq!(topic.error_code, code::NONE, "{topic:?}");
     }
     for name in names {
-        eventually(LIMIT, "the topic is served", || {
-            end_offset(admin, name, 0).ok()
-        });
+        admin.wait_until_served(name, 1);
     }
 }
 

@@ -54,9 +54,7 @@ fn settle(broker: &Broker) {
             &name,
         ];
         assert_eq!(own_tools::run("topics", &create, b"").unwrap().status, 0);
-        eventually(LIMIT, "the topic is known", || {
-            broker.serves([&*name]).unwrap().then_some(())
-        });
+        broker.wait_until_served(&name, 1);
     }
 }
 

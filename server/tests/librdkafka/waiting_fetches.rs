@@ -79,12 +79,7 @@ impl Scene {
         let created = producer
             .call(7, &create_topic_request(&topic, 16, 1))
             .unwrap();
-        eventually(LIMIT, "the topic has a leader", || {
-            let listed = producer
-                .call(7, &list_offsets_request(&topic, 15, -1))
-                .unwrap();
-            (listed.topics[0].partitions[0].error_code == code::NONE).then_some(())
-        });
+        producer.wait_until_served(&topic, 16);
         Scene {
             topic,
             topic_id: created.topics[0].topic_id,

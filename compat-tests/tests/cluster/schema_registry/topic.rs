@@ -22,9 +22,7 @@ fn has_topic(cluster: &Cluster, id: i32) -> bool {
 fn delete_topic(cluster: &Cluster) {
     cluster.delete_topic(TOPIC).unwrap();
     for id in cluster.awake_brokers() {
-        eventually(Cluster::PATIENCE, "the topic is gone", || {
-            (!has_topic(cluster, id)).then_some(())
-        });
+        cluster.connect(id).unwrap().wait_until_gone(TOPIC);
     }
 }
 

@@ -113,7 +113,7 @@ fn sequences_live_on_after_kill() {
         }
         broker.kill().unwrap();
         broker.start_again().unwrap();
-        crate::support::wait_until_served(broker, topic, 1);
+        broker.wait_until_served(topic, 1);
         let mut connection = connect(broker);
         // Apache Kafka knows the last one only; a second copy never comes about on either.
         let first_known = if broker.is_highwater() { 0 } else { 4 };

@@ -82,10 +82,8 @@ fn counts_that_cannot_be_are_refused_and_siblings_created() {
             new_topic("topics-defaults", -1, -1),
             code::NONE,
         );
-        let made = eventually(PATIENCE, "the topic", || {
-            let found = metadata(&mut connection, "topics-defaults");
-            (found.error_code == code::NONE).then_some(found)
-        });
+        connection.wait_until_served("topics-defaults", 1);
+        let made = metadata(&mut connection, "topics-defaults");
         assert_eq!(made.partitions.len(), 1);
         assert_eq!(made.partitions[0].replica_nodes, [BrokerId(1)]);
     });

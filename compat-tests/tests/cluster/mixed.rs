@@ -1,6 +1,8 @@
 //! Brokers of both implementations in one cluster: the broker half of Highwater speaks Kafka's own protocols, so that it
 //! can live under Apache Kafka's controller and follow Apache Kafka's leaders.
 
+mod migration;
+
 use std::time::Duration;
 
 use compat_tests::broker::BrokerKind;

@@ -15,6 +15,8 @@ pub(crate) const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/docker.md", "docker run -d --name secured ", "the same; `images` of the `docker` suite gives a container these variables"),
     ("docs/docker.md", "docker exec secured ", "the same; that test runs this tool in the container"),
     ("docs/drill.md", "", "it needs an application; `relay_drills` of the `clients` suite runs the example, `--id` and `--check`"),
+    ("docs/from-apache-kafka.md", "for id in ", "it needs a cluster of Apache Kafka; `mixed::migration` of the `cluster` suite follows these steps in one"),
+    ("docs/from-apache-kafka.md", "highwater rebalance ", "the same"),
     ("docs/groups.md", "highwater consumer-groups $group ", "it needs a Streams application; the `clients` suite follows these steps with one"),
     ("docs/groups.md", "highwater streams-groups $group ", "the same"),
     ("docs/kubernetes.md", "helm install ", "it needs Kubernetes; `chart` of the `docker` suite installs the chart"),

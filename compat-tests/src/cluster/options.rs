@@ -190,6 +190,14 @@ impl ClusterOptions {
         self
     }
 
+    /// Gives a Highwater node so much memory by `ulimit -d`, as `docs/limits.md` works it out.
+    #[must_use]
+    pub fn with_memory_mib(self, node: i32, mib: usize) -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let limit_mib = 3 * mib + 288 + 4 * cores.min(64);
+        self.started_after(node, &format!("ulimit -d {}", limit_mib * 1024))
+    }
+
     /// Makes one node another implementation's than the others.
     #[must_use]
     pub fn node_of(mut self, node: i32, kind: BrokerKind) -> Self {

@@ -3,7 +3,7 @@
 use highwater::EmbeddedBroker;
 use tempfile::TempDir;
 
-use super::child::Running;
+use super::child::{RunToEnd as _, Running, program};
 use super::process::{reserve_port, run, stderr};
 use super::stored_nodes::start;
 
@@ -25,6 +25,46 @@ fn the_given_memory_sets_the_thresholds_and_the_defaults() {
     let first_threshold = r#"highwater_memory_limit_bytes{budget="process"} 120000000"#;
     assert!(metrics.contains(first_threshold), "{metrics}");
     node.until_logged("socket.request.max.bytes is 25000000");
+}
+
+#[test]
+#[cfg_attr(
+    not(target_os = "linux"),
+    ignore = "only Linux counts maps against this limit"
+)]
+fn a_node_counts_its_stacks_against_ulimit_d_and_names_the_least_that_will_do() {
+    let ((_reserved, http), dir) = (reserve_port(), tempfile::tempdir().expect("a directory"));
+    let start_under = |kib: &str| {
+        let mut command = program("sh");
+        let script = r#"ulimit -d "$1" && shift && exec "$@""#;
+        command.args([
+            "-c",
+            script,
+            "sh",
+            kib,
+            env!("CARGO_BIN_EXE_highwater"),
+            "start",
+        ]);
+        for setting in [
+            &format!("log.dirs={}", dir.path().display()),
+            &format!("http.listeners=http://{http}"),
+            "listeners=PLAINTEXT://127.0.0.1:0",
+        ] {
+            command.args(["--override", setting]);
+        }
+        command
+    };
+    let refused = start_under("32768").run_to_end();
+    assert_eq!(refused.status.code(), Some(1), "{refused:?}");
+    let refusal = stderr(&refused);
+    let (_, advice) = refusal.split_once("needs at least ").expect(&refusal);
+    let (least, _) = advice.split_once(" KiB").expect(&refusal);
+
+    let _node = Running::start(start_under(least));
+    let metrics = test_kit::http::get(http, "/metrics").expect("served").body;
+    // 60 % of 32 MiB.
+    let first_threshold = r#"highwater_memory_limit_bytes{budget="process"} 20132640"#;
+    assert!(metrics.contains(first_threshold), "{metrics}");
 }
 
 #[test]

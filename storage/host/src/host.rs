@@ -337,7 +337,7 @@ pub(crate) fn with<R>(call: impl FnOnce(&dyn Host) -> R) -> R {
 }
 
 /// The bytes of memory that the process may take: the least of its configured limit, its control group's limit, a third
-/// of `RLIMIT_DATA` and the machine's memory. Reads several files, so ask once.
+/// of what the stacks leave of `RLIMIT_DATA`, and the machine's memory. Reads several files, so ask once.
 pub fn memory_limit() -> Option<u64> {
     with(|host| host.memory_limit())
 }

@@ -26,7 +26,7 @@ const LOADS: [(&str, i32, Load); 6] = [
 fn what_fits() {
     let mib: usize = std::env::var("MEMORY_MIB").map_or(256, |it| it.parse().unwrap());
     let options = ClusterOptions::with_defaults(Shape::Combined(1))
-        .started_after(1, &format!("ulimit -d {}", 3 * mib * 1024))
+        .with_memory_mib(1, mib)
         // The members send no heartbeats.
         .set("group.consumer.session.timeout.ms", 3_600_000)
         .set("group.consumer.max.session.timeout.ms", 3_600_000);

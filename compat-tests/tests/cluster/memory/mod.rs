@@ -20,14 +20,13 @@ use crate::metrics::with_http;
 use crate::support::{LONG, elect_preferred, produce};
 
 const MIB: usize = 1 << 20;
-/// What the small nodes are told that they have.
+/// What the small nodes have.
 const MEMORY: usize = 64 * MIB;
 const TOPIC: &str = "events";
 
-/// Nothing stops the `nodes` at that limit. `ulimit -d` would, and at this size their threads' stacks take most of it.
 fn with_little_memory(options: ClusterOptions, nodes: &[i32]) -> ClusterOptions {
     (nodes.iter()).fold(options, |options, id| {
-        options.set_on(*id, "process.memory.max.bytes", MEMORY)
+        options.with_memory_mib(*id, MEMORY / MIB)
     })
 }
 

@@ -29,9 +29,9 @@ pub(super) fn one_broker() -> ClusterOptions {
         .set(LISTENERS, free_address())
 }
 
-/// One broker with 256 MiB. A node takes a third of `ulimit -d` for its memory.
+/// One broker with 256 MiB.
 pub(super) fn small_broker() -> ClusterOptions {
-    one_broker().started_after(1, &format!("ulimit -d {}", 3 * 256 * 1024))
+    one_broker().with_memory_mib(1, 256)
 }
 
 pub(super) fn three_brokers() -> ClusterOptions {

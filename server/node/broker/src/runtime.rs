@@ -2,15 +2,12 @@
 
 use std::io;
 
+use highwater_host::system::{MAX_BLOCKING_THREADS, STACK_BYTES, check_data_limit};
 use tokio::runtime::{Builder, Runtime};
-
-/// Threads for work that blocks: cold reads, forced writes, loading. They end when they are idle.
-const MAX_BLOCKING_THREADS: usize = 32;
-/// Room for the deepest decoder and the deepest schema; only what is touched takes memory.
-const STACK_BYTES: usize = 4 * 1024 * 1024;
 
 /// Builds a node's runtime, whose threads inherit the host of the calling thread.
 pub fn build(workers: usize, thread_name: &str) -> io::Result<Runtime> {
+    check_data_limit()?;
     highwater_host::task::build_runtime(
         Builder::new_multi_thread()
             .worker_threads(workers)

@@ -20,7 +20,10 @@ pub(crate) use btrfs::unwritten_on_btrfs;
 pub(crate) use direct::read_direct;
 pub(crate) use files::{reserve, sync};
 pub(crate) use limits::memory_limit;
-pub use limits::{GIVEN_MEMORY, descriptor_limit, mapped_files_limit};
+pub use limits::{
+    GIVEN_MEMORY, MAX_BLOCKING_THREADS, STACK_BYTES, check_data_limit, descriptor_limit,
+    mapped_files_limit, workers,
+};
 pub use lock::{try_lock, unlock};
 pub use memory::file_in_memory;
 pub use memory::{

@@ -61,14 +61,15 @@ fn a_large_file_goes_in_batches_as_large_as_its_topic_allows() {
 fn more_partitions_than_the_buffer_has_full_batches_get_one_batch_each() {
     let cluster = EmbeddedCluster::start(1).unwrap();
     cluster.create_topic("t", Some(50), None, &[]).unwrap();
+    // The broker may list a partition before it has created the log, and refuses a write until then.
+    assert_eq!(run(&cluster, "consume t -e"), "");
     let lines = String::from_iter((0..1000).map(|key| format!("{key}:value\n")));
     run_with(
         &cluster,
         "produce t -K : --timeout 600000 --request-timeout-ms 600000 -X buffer.memory=100000",
         &lines,
     );
-    // A new leader may refuse the first attempt. With six batches in the buffer, there would be over a hundred.
-    assert!(requests(&cluster, "Produce") < 10);
+    assert_eq!(requests(&cluster, "Produce"), 1);
     assert_eq!(run(&cluster, "consume t -e").lines().count(), 1000);
 }
 

@@ -24,8 +24,7 @@ async function everyPageSays(page, name, ...parts) {
     await shows(page, '#health', ...parts);
     const {bottom, text} = await page.evaluate(() => ({bottom: document.getElementById('health').getBoundingClientRect().bottom, text: document.body.innerText}));
     check(bottom < LAPTOP.height / 2, `${name}: the findings reach down to ${bottom}`);
-    // Only a follower that says why it cannot fetch quotes the operating system.
-    check(!/(?<!its fetches fail: .*)os error|undefined|NaN/.test(text), `${name}: ${text}`);
+    check(!/os error|undefined|NaN/.test(text), `${name}: ${text}`);
   }
   seen(`${name} on every page`);
 }

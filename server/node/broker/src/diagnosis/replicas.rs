@@ -267,6 +267,28 @@ fn hindrance(obstacle: Obstacle) -> Hindrance {
     };
     Hindrance {
         kind,
-        detail: clip(&detail),
+        detail: clip(&without_error_number(detail)),
+    }
+}
+
+/// Takes the "(os error 111)" from an I/O error's text. The words before it say the same.
+fn without_error_number(mut text: String) -> String {
+    if let Some(start) = text.find(" (os error ")
+        && let Some(length) = text[start..].find(')')
+    {
+        text.replace_range(start..=start + length, "");
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hindrance_has_the_words_of_the_operating_system_without_its_number() {
+        let error = "connecting to a:1 failed: Connection refused (os error 111)";
+        let told = hindrance(Obstacle::FetchFails(error.to_owned()));
+        assert_eq!(told.detail, "connecting to a:1 failed: Connection refused");
     }
 }

@@ -139,8 +139,18 @@ pub fn sweep_tokens(image: &ClusterImage, limit: usize, now_ms: i64) -> Vec<Meta
         .collect()
 }
 
-/// The records that remove the tokens of each user whose last SCRAM credential `records` delete. A user knows the
-/// secret of a token that it has requested for another owner, so that one goes too.
+/// The records that remove the tokens of each user who `is_out`. A user knows the secret of a token that it has
+/// requested for another owner, so that one goes too.
+pub fn tokens_of_users(image: &ClusterImage, is_out: impl Fn(&str) -> bool) -> Vec<MetadataRecord> {
+    let is_out = |principal: &str| principal.strip_prefix("User:").is_some_and(&is_out);
+    let tokens = image.delegation_tokens();
+    tokens
+        .filter(|token| is_out(&token.owner) || is_out(&token.requester))
+        .map(DelegationTokenRecord::removal)
+        .collect()
+}
+
+/// The records that remove the tokens of each user whose last SCRAM credential `records` delete.
 pub fn tokens_of_deleted_users(
     image: &ClusterImage,
     records: &[MetadataRecord],
@@ -152,16 +162,12 @@ pub fn tokens_of_deleted_users(
         let mut others =
             (ScramMechanism::ALL.into_iter()).filter(|it| it.code() != removed.mechanism);
         let is_last = others.all(|other| image.scram_credential(&removed.name, other).is_none());
-        is_last.then(|| format!("User:{}", removed.name))
+        is_last.then_some(removed.name.as_str())
     }));
     if deleted.is_empty() {
         return Vec::new();
     }
-    let tokens = image.delegation_tokens();
-    tokens
-        .filter(|token| deleted.contains(&token.owner) || deleted.contains(&token.requester))
-        .map(DelegationTokenRecord::removal)
-        .collect()
+    tokens_of_users(image, |user| deleted.contains(user))
 }
 
 impl DelegationTokenRecord {
@@ -195,7 +201,7 @@ impl DelegationTokenRecord {
     }
 
     /// The record that removes this token.
-    pub fn removal(&self) -> MetadataRecord {
+    fn removal(&self) -> MetadataRecord {
         let token_id = self.token_id.clone();
         RemoveDelegationTokenRecord { token_id }.into()
     }

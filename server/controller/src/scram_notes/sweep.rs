@@ -11,7 +11,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use highwater_replication::cluster::records::{DelegationTokenRecord, FeatureRange};
+use highwater_replication::cluster::delegation_tokens::tokens_of_users;
+use highwater_replication::cluster::records::FeatureRange;
 use highwater_replication::cluster::registration::ControllerRegistrationRequest;
 use highwater_replication::cluster::scram::ScramMechanism;
 use highwater_replication::cluster::{ClusterImage, ConfigResource, MetadataRecord};
@@ -189,17 +190,20 @@ fn token_removals(image: &ClusterImage, digests: &BTreeSet<&str>) -> Vec<Metadat
     if digests.is_empty() {
         return Vec::new();
     }
-    let is_out = |principal: &str| {
-        principal.strip_prefix("User:").is_some_and(|user| {
-            let mut mechanisms = ScramMechanism::ALL.into_iter();
-            digests.contains(&*digest(user))
-                && mechanisms.all(|it| image.scram_credential(user, it).is_none())
-        })
-    };
-    let tokens = image
-        .delegation_tokens()
-        .filter(|it| is_out(&it.owner) || is_out(&it.requester));
-    tokens.map(DelegationTokenRecord::removal).collect()
+    tokens_of_users(image, |user| {
+        let mut mechanisms = ScramMechanism::ALL.into_iter();
+        digests.contains(&*digest(user))
+            && mechanisms.all(|it| image.scram_credential(user, it).is_none())
+    })
+}
+
+fn log_removed_tokens(tokens: usize) {
+    if tokens > 0 {
+        tracing::info!(
+            tokens,
+            "removed the delegation tokens of users who are in no node's JAAS entry any more"
+        );
+    }
 }
 
 /// Sweeps after changes of the metadata while this node, which registers as `own`, is the active controller. Runs
@@ -224,11 +228,14 @@ pub async fn sweep_deleted_users(controller: ControllerHandle, own: ControllerRe
             warned_of = nodes;
             if !due.is_empty() {
                 let own = own.clone();
-                let submitted = controller.commit(move |image, _| Decision {
-                    records: decide(image, &own, &quorum).0,
-                    response: (),
+                let submitted = controller.commit(move |image, _| {
+                    let records = decide(image, &own, &quorum).0;
+                    let tokens = (records.iter())
+                        .filter(|it| matches!(it, MetadataRecord::RemoveDelegationToken(_)));
+                    let response = tokens.count();
+                    Decision { records, response }
                 });
-                match submitted.await {
+                match submitted.await.map(log_removed_tokens) {
                     Ok(()) if due.len() == MAX_RECORDS => continue,
                     Ok(()) => {}
                     Err(error) => log_failure("clearing deleted SCRAM users", &error),
@@ -249,7 +256,8 @@ pub async fn sweep_deleted_users(controller: ControllerHandle, own: ControllerRe
 mod tests {
     use highwater_config::{QuorumVoter, SecurityProtocol};
     use highwater_replication::cluster::records::{
-        ConfigRecord, Endpoint, RegisterBrokerRecord, RemoveUserScramCredentialRecord,
+        ConfigRecord, DelegationTokenRecord, Endpoint, RegisterBrokerRecord,
+        RemoveUserScramCredentialRecord,
     };
 
     use super::super::deletion_key;

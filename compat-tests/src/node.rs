@@ -242,6 +242,11 @@ impl Node {
         self.properties.insert(key.to_owned(), value.to_string());
     }
 
+    /// Leaves a server property out of the next start.
+    pub fn remove_property(&mut self, key: &str) {
+        self.properties.remove(key);
+    }
+
     /// Process id, while it runs.
     #[must_use]
     pub fn id(&self) -> Option<u32> {

@@ -18,6 +18,7 @@ use kafka_protocol::messages::{
     AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest,
 };
 
+use super::rebalance::tool;
 use super::support::{LONG, epochs_of_batches, one, produce, produce_all, reassign};
 
 /// Broker of Apache Kafka.
@@ -94,6 +95,30 @@ fn a_broker_of_highwater_is_in_the_isr_of_a_leader_of_apache_kafka() {
     let status = cluster.stop(HIGHWATER).unwrap();
     assert!(status.success(), "{status}");
     cluster.wait_for_leader_and_isr(topic, 0, APACHE, &[APACHE]);
+}
+
+#[test]
+fn a_retention_that_is_left_out_stays_under_the_controller_of_apache_kafka() {
+    let _turn = turn(BrokerKind::ApacheKafka);
+    let options = mixed().set_on(HIGHWATER, "log.retention.ms", -1);
+    let mut cluster = Cluster::start(BrokerKind::ApacheKafka, &options)
+        .unwrap_or_else(|error| panic!("{error:#}"));
+    let describe = format!("--describe --all --broker {HIGHWATER}");
+    for written in [None, None, Some(1)] {
+        cluster.stop(HIGHWATER).unwrap();
+        cluster
+            .remove_property(HIGHWATER, "log.retention.ms")
+            .unwrap();
+        if let Some(hours) = written {
+            cluster
+                .set_property(HIGHWATER, "log.retention.hours", hours)
+                .unwrap();
+        }
+        cluster.start_again(HIGHWATER).unwrap();
+        let described = tool(&cluster, "configs", &describe);
+        let is_remembered = described.contains(" log.retention.ms=-1 ");
+        assert_eq!(is_remembered, written.is_none(), "{described}");
+    }
 }
 
 #[test]

@@ -22,11 +22,10 @@ pub fn of_new_cluster() -> MetadataRecord {
 
 /// How many replicas a topic gets once the cluster has enough brokers. A factor that all brokers state replaces the three.
 pub fn full_factor(image: &ClusterImage) -> usize {
-    match stated_factor(image) {
-        _ if !has_note(image, NOTE) => 1,
-        Some(factor) => factor.unsigned_abs().into(),
-        None => MOST_REPLICAS,
+    if !has_note(image, NOTE) {
+        return 1;
     }
+    stated_factor(image).map_or(MOST_REPLICAS, |factor| factor.unsigned_abs().into())
 }
 
 /// How many replicas a topic gets now. A broker that is down counts, since it is expected back.

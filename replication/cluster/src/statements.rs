@@ -7,6 +7,7 @@
 //!
 //! - A setting that keeps more data than its default is noted for its broker, until that broker states another value.
 //!   A registration that leaves the setting out changes nothing.
+//! - Apache Kafka's controllers write no notes. Under them, a broker states again what its last registration had.
 //! - A broker that joins the cluster gets the notes that most others have. No broker changes those of another.
 //! - A stated `min.insync.replicas` only raises the stored one, and never one that an operator has set at run time.
 //!   Eligible leader replicas stay: nothing is committed under the higher minimum that would not be under the lower.
@@ -97,8 +98,24 @@ pub fn notes() -> ConfigResource {
     ConfigResource::broker(BrokerId(-5))
 }
 
+/// The keys and values that stay in force when broker `id` leaves them out.
+pub fn remembered(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
+    let mut all = kept(image, id);
+    all.extend(unnoted(image, id));
+    all
+}
+
+/// The keys and values that only the registration of broker `id` has, because its controller writes no notes.
+pub fn unnoted(image: &ClusterImage, id: BrokerId) -> impl Iterator<Item = (&str, &str)> {
+    let noted = kept(image, id);
+    let features = image.broker(id).into_iter().flat_map(|it| &it.features);
+    features
+        .filter_map(|it| it.name.strip_prefix(KEEPS_FEATURE)?.split_once('='))
+        .filter(move |(key, _)| !noted.contains_key(key))
+}
+
 /// The keys and values that are noted for broker `id`.
-pub fn kept(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
+pub(super) fn kept(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
     let own = all_kept(image).filter(|(broker, ..)| *broker == id);
     own.map(|(_, key, value)| (key, value)).collect()
 }

@@ -55,7 +55,7 @@ impl StaticConfig {
 
     /// The bytes of a budget, if it is set.
     pub fn given_budget(&self, budget: Budget) -> Option<usize> {
-        let given = self.entries().get(budget.key)?.trim().parse().ok();
+        let given = self.number(budget.key);
         given.filter(|bytes| *bytes > 0)
     }
 
@@ -72,7 +72,7 @@ impl StaticConfig {
 
     /// The value of `process.memory.max.bytes`, unless it is -1.
     pub fn given_memory(&self) -> Option<u64> {
-        self.entries().get(PROCESS_MEMORY)?.trim().parse().ok()
+        self.number(PROCESS_MEMORY)
     }
 
     /// Reports a `process.memory.max.bytes` that is not in effect.

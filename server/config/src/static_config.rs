@@ -111,6 +111,11 @@ impl StaticConfig {
         &self.entries
     }
 
+    /// The number that is written for `key`, under this very name.
+    pub fn number<T: std::str::FromStr>(&self, key: &str) -> Option<T> {
+        self.entries.get(key)?.trim().parse().ok()
+    }
+
     /// Checks each value against the table of keys, and reads `create.topics`.
     fn check(&mut self) -> Result<(), ConfigError> {
         for (name, text) in &self.entries {

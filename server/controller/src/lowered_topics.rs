@@ -87,8 +87,7 @@ fn within_settings(
     let Some(prefix) = settings_prefix(topic) else {
         return wanted;
     };
-    let entries = config.static_config().entries();
-    let setting = |key: &str| entries.get(key)?.trim().parse::<usize>().ok();
+    let setting = |key: &str| config.static_config().number::<usize>(key);
     let default_factor = setting("default.replication.factor");
     let factor = setting(&format!("{prefix}.replication.factor"));
     // The topic's own settings are those of brokers, and mean nothing on a node that is only a controller.

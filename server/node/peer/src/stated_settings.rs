@@ -1,11 +1,13 @@
 //! The settings of a broker that it [states](highwater_replication::cluster::statements) in its registration.
 
 use highwater_config::DynamicConfig;
+use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::records::FeatureRange;
-use highwater_replication::cluster::statements::Statement;
+use highwater_replication::cluster::statements::{Statement, unnoted};
 use highwater_replication::cluster::topic_name::{
     SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
+use highwater_storage::BrokerId;
 
 /// Each key that sets a minimum ISR, with its topic.
 const MINIMUMS: [(&str, &str); 3] = [
@@ -17,29 +19,31 @@ const MINIMUMS: [(&str, &str); 3] = [
     ),
 ];
 
-/// The features that stand for what this start has written down.
-pub fn stated_features(config: &DynamicConfig) -> Vec<FeatureRange> {
-    let kept = config.written_data_settings().into_iter();
-    let kept = kept.map(|(key, value)| Statement::Keeps {
+/// The features that stand for what this start has written down, and for what the `stored` metadata would forget with
+/// the last registration of broker `id`.
+pub fn stated_features(
+    config: &DynamicConfig,
+    stored: &ClusterImage,
+    id: BrokerId,
+) -> Vec<FeatureRange> {
+    let mut kept = config.written_data_settings();
+    for (key, value) in unnoted(stored, id) {
+        if !kept.iter().any(|(written, _)| *written == key) {
+            kept.push((key, Some(value.to_owned())));
+        }
+    }
+    let kept = kept.into_iter().map(|(key, value)| Statement::Keeps {
         key: key.to_owned(),
         value,
     });
+    let written = config.static_config();
     let minimums = MINIMUMS.into_iter().filter_map(|(key, topic)| {
-        let written = config.static_config().entries().get(key)?;
-        Some(Statement::MinIsr {
-            topic: topic.to_owned(),
-            value: written.trim().parse().ok()?,
-        })
+        let (topic, value) = (topic.to_owned(), written.number(key)?);
+        Some(Statement::MinIsr { topic, value })
     });
-    let factor = config
-        .static_config()
-        .entries()
-        .get("default.replication.factor");
-    let factor = factor
-        .and_then(|text| text.trim().parse().ok())
-        .map(Statement::Factor);
+    let factor = written.number("default.replication.factor");
     kept.chain(minimums)
-        .chain(factor)
+        .chain(factor.map(Statement::Factor))
         .map(|it| it.to_feature())
         .collect()
 }

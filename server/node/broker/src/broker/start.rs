@@ -166,7 +166,8 @@ impl RunningBroker {
                 running.broker.replicas.logs(),
             );
             registration.request.features.extend(jaas_users);
-            (registration.request.features).extend(stated_features(&running.broker.config));
+            let stated = stated_features(&running.broker.config, &image, id);
+            registration.request.features.extend(stated);
             let failed = running.metadata.until_failed();
             let entering = async {
                 running.enter(&current, &image, registration).await?;

@@ -213,7 +213,7 @@ pub(super) fn apply_dynamic_config(
     image: &ClusterImage,
     id: BrokerId,
 ) -> Arc<BrokerConfig> {
-    config.remember(&statements::kept(image, id));
+    config.remember(&statements::remembered(image, id));
     let entries = |resource| image.configs(&resource).cloned().unwrap_or_default();
     config.apply(
         &entries(ConfigResource::default_broker()),

@@ -1,6 +1,7 @@
 //! What is written down holds, and what is left out weakens nothing.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
@@ -123,26 +124,47 @@ fn old_timestamps_expire_at_once_only_under_a_retention_that_somebody_has_chosen
     until_printed(starts, &["unchosen:0:1\n"]);
 }
 
+/// A node of a cluster whose only controller is node 1.
+fn member(dir: &Path, controller: SocketAddr, id: i32, settings: &str) -> Command {
+    let role = match id {
+        1 => format!("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://{controller}"),
+        _ => "process.roles=broker".to_owned(),
+    };
+    let settings = format!(
+        "node.id={id} {role} controller.quorum.voters=1@{controller} controller.listener.names=CONTROLLER \
+         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT {settings}"
+    );
+    let mut command = node(&dir.join(id.to_string()), &settings);
+    command.env("CLUSTER_ID", "growing");
+    command
+}
+
+#[test]
+fn a_start_chooses_no_retention_for_a_log_of_which_another_broker_may_have_more() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_port, controller) = reserve_port();
+    let member = |id, settings: &str| member(dir.path(), controller, id, settings);
+    let first = Running::start(member(1, "create.topics=elsewhere:1:1"));
+    let server = first.address("PLAINTEXT://");
+    let second = Running::start(member(2, "create.topics=copied:1:2"));
+    second.stop();
+
+    for topic in ["elsewhere", "copied"] {
+        let for_a_month = format!("create.topics={topic}:retention.ms=2592000000");
+        let said = stderr(&member(2, &for_a_month).run_to_end());
+        assert!(said.contains("could remove records"), "{topic}: {said}");
+    }
+    let _second = Running::start(member(2, "create.topics=copied:retention.ms=-1"));
+    let described = || tool(&server, "topics --describe --topic copied");
+    until_printed(described, &["retention.ms=-1"]);
+}
+
 #[test]
 fn a_cluster_that_grows_from_one_broker_gets_three_replicas_and_needs_two() {
     let dir = tempfile::tempdir().unwrap();
     let (_port, controller) = reserve_port();
-    let quorum = format!(
-        "controller.quorum.voters=1@{controller} controller.listener.names=CONTROLLER \
-         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
-    );
-    let start = |id: i32, settings: &str| {
-        let mut command = node(
-            &dir.path().join(id.to_string()),
-            &format!("node.id={id} {quorum} {settings}"),
-        );
-        command.env("CLUSTER_ID", "growing");
-        Running::start(command)
-    };
-    let first = start(
-        1,
-        &format!("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://{controller} log.retention.ms=-1"),
-    );
+    let start = |id, settings| Running::start(member(dir.path(), controller, id, settings));
+    let first = start(1, "log.retention.ms=-1");
     let server = first.address("PLAINTEXT://");
     let describe = |topic: &str| tool(&server, &format!("topics --describe --topic {topic}"));
     tool(&server, "topics --create --topic early").unwrap();
@@ -156,7 +178,7 @@ fn a_cluster_that_grows_from_one_broker_gets_three_replicas_and_needs_two() {
         &["ReplicationFactor: 1", "min.insync.replicas=1"],
     );
 
-    let [second, third] = [2, 3].map(|id| start(id, "process.roles=broker"));
+    let [second, third] = [2, 3].map(|id| start(id, ""));
     third.until_logged("log.retention.ms=-1 is remembered");
     tool(&server, "topics --create --topic late").unwrap();
     for (topic, replicas) in [("early", 3), ("late", 3), ("single", 1)] {
@@ -170,7 +192,7 @@ fn a_cluster_that_grows_from_one_broker_gets_three_replicas_and_needs_two() {
     }
 
     second.stop();
-    let _second = start(2, "process.roles=broker min.insync.replicas=3");
+    let _second = start(2, "min.insync.replicas=3");
     until_printed(|| describe("late"), &["min.insync.replicas=3"]);
 }
 

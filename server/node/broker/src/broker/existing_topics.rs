@@ -67,7 +67,7 @@ pub(super) async fn apply_to_existing_topics(broker: &Broker) -> Result<(), Stri
 }
 
 /// Whether the topic may have records that are kept only because their age counts from their arrival, which even a
-/// longer retention ends. A log that is not on this broker may.
+/// longer retention ends. A log on another broker may, also if this one has a replica, which can be behind.
 fn expires_by_timestamps(
     broker: &Broker,
     topic: &TopicImage,
@@ -75,9 +75,12 @@ fn expires_by_timestamps(
     after: &LogConfig,
 ) -> bool {
     let now_ms = broker.now_ms();
+    let has_copies = topic.partitions.iter().any(|it| it.replicas.len() > 1);
     let may_expire = |index| match broker.replicas.partition(&topic.name, index) {
-        Ok(it) => it.log().would_expire(after, now_ms) && !it.log().would_expire(before, now_ms),
-        Err(_) => after.cleanup_policy.delete && after.retention_ms >= 0,
+        Ok(it) if !has_copies => {
+            it.log().would_expire(after, now_ms) && !it.log().would_expire(before, now_ms)
+        }
+        _ => after.cleanup_policy.delete && after.retention_ms >= 0,
     };
     before.ages_from_arrival
         && !after.ages_from_arrival

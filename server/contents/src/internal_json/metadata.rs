@@ -70,7 +70,9 @@ fn read(bytes: &[u8]) -> Result<(Json, bool)> {
 /// Unlike Kafka's tool, this one prints no salt, key or password. Returns whether the record has one.
 fn hide_secrets(record: &str, data: &mut Json) -> bool {
     let of_broker = Json::Number(ResourceType::Broker.id().into());
-    let is_of_broker = data.get("resourceType") == Some(&of_broker);
+    // The controller's notes are settings of brokers that cannot exist. Only those of -1, on SCRAM, have a secret.
+    let is_note = matches!(data.get("resourceName"), Some(Json::Text(id)) if matches!(id.parse(), Ok(..-1_i32)));
+    let is_of_broker = data.get("resourceType") == Some(&of_broker) && !is_note;
     let fields: &[&str] = match (record, data.get("name")) {
         ("UserScramCredentialRecord", _) => &["salt", "storedKey", "serverKey"],
         ("ConfigRecord", Some(Json::Text(key))) if is_of_broker && is_sensitive(key) => &["value"],
@@ -152,6 +154,19 @@ mod tests {
             assert_eq!(in_place_of_bytes.is_none(), is_shown, "{name}");
             assert_eq!(print(record).contains("secret"), is_shown, "{name}");
         }
+    }
+
+    #[test]
+    fn of_the_controllers_notes_only_those_on_scram_are_secret() {
+        let note = highwater_cluster::automatic_factor::of_new_cluster();
+        assert!(secret_metadata_record(&note.encode()).is_none());
+        let on_scram = MetadataRecord::from(ConfigRecord {
+            resource_type: ResourceType::Broker.id(),
+            resource_name: "-1".into(),
+            name: "scram.salt.secret".into(),
+            value: Some("secret".into()),
+        });
+        assert!(secret_metadata_record(&on_scram.encode()).is_some());
     }
 
     #[test]

@@ -165,7 +165,7 @@ async fn run(
     stopped: oneshot::Receiver<()>,
 ) -> Result<()> {
     highwater_broker::release::set_commit(crate::COMMIT);
-    let node = Node::start(config, &keys, std::future::pending()).await?;
+    let node = Node::start(config, &keys, Box::pin(std::future::pending())).await?;
     let node = node.context("the broker was stopped during its startup")?;
     let failure = Arc::new(OnceLock::new());
     // If the caller is gone, so is the sender of `stopped`.

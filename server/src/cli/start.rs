@@ -215,7 +215,7 @@ async fn serve(
             "stopping before the broker has finished starting up"
         );
     };
-    let Some(node) = Node::start(config, startup, cancelled).await? else {
+    let Some(node) = Node::start(config, startup, Box::pin(cancelled)).await? else {
         return Ok(ExitCode::SUCCESS);
     };
     log_registry_exposure(&node);

@@ -13,10 +13,10 @@ mod protections;
 mod without_registry;
 
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::Arc;
 
 use anyhow::{Result, anyhow};
+use futures_util::future::LocalBoxFuture;
 use highwater_broker::broker::{BoundListeners, Broker, RunningBroker, StartError};
 use highwater_broker::log_dirs::{self, LogDirs};
 use highwater_config::{DynamicConfig, HTTP_LISTENERS, REGISTRY_LISTENERS};
@@ -68,7 +68,7 @@ pub trait Owner {
     }
 }
 
-/// A node that is ready.
+/// A node that is ready. Its futures are boxed, or each crate that awaits one would compile it again.
 pub struct Node {
     running: RunningBroker,
     pages: Arc<BrokerPages>,
@@ -83,89 +83,90 @@ impl Node {
     ///
     /// # Errors
     /// When a setting, a port or the data cannot be used, or the controllers do not let the broker in.
-    pub async fn start(
+    pub fn start<'a>(
         config: Arc<DynamicConfig>,
-        owner: &dyn Owner,
-        cancelled: impl Future<Output = ()>,
-    ) -> Result<Option<Self>> {
-        let current = config.current();
-        // The broker's start checks this too and logs the warnings, but by then the data directories are formatted.
-        config.static_config().check_protection(&current)?;
-        let protections = Protections::check(&config)?;
-        let initial = InitialData::read(&config)?;
-        let [for_kafka, for_http, for_registry] = PORT_KEYS.map(|key| {
-            if owner.is_set_by_user(key) {
-                Loopback::AsNamed
-            } else {
-                Loopback::Both
+        owner: &'a dyn Owner,
+        mut cancelled: LocalBoxFuture<'a, ()>,
+    ) -> LocalBoxFuture<'a, Result<Option<Self>>> {
+        Box::pin(async move {
+            let current = config.current();
+            // The broker's start checks this too and logs the warnings, but by then the data directories are formatted.
+            config.static_config().check_protection(&current)?;
+            let protections = Protections::check(&config)?;
+            let initial = InitialData::read(&config)?;
+            let [for_kafka, for_http, for_registry] = PORT_KEYS.map(|key| {
+                if owner.is_set_by_user(key) {
+                    Loopback::AsNamed
+                } else {
+                    Loopback::Both
+                }
+            });
+            // Before any directory: with an address in use nothing changes on disk.
+            let listeners = BoundListeners::bind(&current, for_kafka)?;
+            let sockets = WebSockets::bind(HTTP_LISTENERS, &current.http_listeners, for_http)?;
+            let registry = BoundRegistry::bind(&config, for_registry)?;
+            let listeners = owner.on_bound(listeners)?;
+
+            let dirs = log_dirs::open_for_node(&current, owner.cluster_id()).await?;
+            if current.quorum.is_quorum_of_one() {
+                dirs.refuse_lost_metadata()?;
             }
-        });
-        // Before any directory: with an address in use nothing changes on disk.
-        let listeners = BoundListeners::bind(&current, for_kafka)?;
-        let sockets = WebSockets::bind(HTTP_LISTENERS, &current.http_listeners, for_http)?;
-        let registry = BoundRegistry::bind(&config, for_registry)?;
-        let listeners = owner.on_bound(listeners)?;
+            owner.on_dirs_opened(&dirs)?;
 
-        let dirs = log_dirs::open_for_node(&current, owner.cluster_id()).await?;
-        if current.quorum.is_quorum_of_one() {
-            dirs.refuse_lost_metadata()?;
-        }
-        owner.on_dirs_opened(&dirs)?;
+            // Before all that may take long, or a liveness probe would kill a node that recovers or waits for others.
+            let security = WebSecurity::load(
+                HTTP_LISTENERS,
+                current.http_security.clone(),
+                current.security.reload_interval,
+            )?;
+            let pages = Arc::new(BrokerPages::new(&config));
+            let web = WebServer::start(sockets, BrokerSite::new(pages.clone()), security, None)?;
+            owner.on_alive(&listeners, &web)?;
 
-        // Before all that may take long, or a liveness probe would kill a node that recovers or waits for others.
-        let security = WebSecurity::load(
-            HTTP_LISTENERS,
-            current.http_security.clone(),
-            current.security.reload_interval,
-        )?;
-        let pages = Arc::new(BrokerPages::new(&config));
-        let web = WebServer::start(sockets, BrokerSite::new(pages.clone()), security, None)?;
-        owner.on_alive(&listeners, &web)?;
-
-        let mut cancelled = pin!(cancelled);
-        let show = |broker: &Arc<Broker>| {
-            broker.set_awaits_initial_data(!initial.is_empty());
-            pages.show(broker);
-        };
-        let started = RunningBroker::start(listeners, dirs, config, &mut cancelled, show);
-        let running = match Box::pin(started).await {
-            Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(None),
-            started => started?,
-        };
-        let go_on = || {
-            // Not earlier, or settings that turn out not to work could not be taken back.
-            protections.remember(&running.broker().config)?;
-            log_dirs::keep_cluster_id(&current)?;
-            let registry =
-                registry.map(|bound| bound.start(running.broker(), pages.node_console()));
-            anyhow::Ok(registry.transpose()?)
-        };
-        let registry = match go_on() {
-            Ok(registry) => registry,
-            Err(error) => {
-                running.stop().await?;
-                return Err(error);
+            let show = |broker: &Arc<Broker>| {
+                broker.set_awaits_initial_data(!initial.is_empty());
+                pages.show(broker);
+            };
+            let started = RunningBroker::start(listeners, dirs, config, &mut cancelled, show);
+            let running = match Box::pin(started).await {
+                Err(StartError::Lifecycle(LifecycleEnded::Stopping)) => return Ok(None),
+                started => started?,
+            };
+            let go_on = || {
+                // Not earlier, or settings that turn out not to work could not be taken back.
+                protections.remember(&running.broker().config)?;
+                log_dirs::keep_cluster_id(&current)?;
+                let registry =
+                    registry.map(|bound| bound.start(running.broker(), pages.node_console()));
+                anyhow::Ok(registry.transpose()?)
+            };
+            let registry = match go_on() {
+                Ok(registry) => registry,
+                Err(error) => {
+                    running.stop().await?;
+                    return Err(error);
+                }
+            };
+            running.until_listening().await;
+            let node = Node {
+                running,
+                pages,
+                web,
+                registry,
+            };
+            let is_ready = tokio::select! {
+                biased;
+                loaded = Box::pin(initial.load(node.broker(), node.registry())) => loaded.map(|()| true),
+                reason = node.until_failed() => Err(anyhow!("{reason}")),
+                () = cancelled => Ok(false),
+            };
+            if !matches!(is_ready, Ok(true)) {
+                return is_ready.and(node.stop().await).map(|()| None);
             }
-        };
-        running.until_listening().await;
-        let node = Node {
-            running,
-            pages,
-            web,
-            registry,
-        };
-        let is_ready = tokio::select! {
-            biased;
-            loaded = Box::pin(initial.load(node.broker(), node.registry())) => loaded.map(|()| true),
-            reason = node.until_failed() => Err(anyhow!("{reason}")),
-            () = cancelled => Ok(false),
-        };
-        if !matches!(is_ready, Ok(true)) {
-            return is_ready.and(node.stop().await).map(|()| None);
-        }
-        node.broker().set_awaits_initial_data(false);
-        node.pages.on_ports_open();
-        Ok(Some(node))
+            node.broker().set_awaits_initial_data(false);
+            node.pages.on_ports_open();
+            Ok(Some(node))
+        })
     }
 
     /// `None` if the registry is off.
@@ -203,21 +204,21 @@ impl Node {
     }
 
     /// Waits until the node cannot go on, and says why. Its owner then has to stop it.
-    pub async fn until_failed(&self) -> Arc<str> {
-        self.running.until_failed().await
+    pub fn until_failed(&self) -> LocalBoxFuture<'_, Arc<str>> {
+        Box::pin(self.running.until_failed())
     }
 
     /// Closes the HTTP ports, hands over what the broker leads, and stops it.
     ///
     /// # Errors
     /// When the logs cannot be closed; the next start recovers them.
-    pub async fn stop(self) -> Result<()> {
-        Ok(Box::pin(self.close_http().stop()).await?)
+    pub fn stop(self) -> LocalBoxFuture<'static, Result<()>> {
+        Box::pin(async { Ok(self.close_http().stop().await?) })
     }
 
     /// As [`stop`](Self::stop), but asks no controller to move what the broker leads.
-    pub async fn stop_without_handover(self) -> Result<()> {
-        Ok(Box::pin(self.close_http().stop_without_handover()).await?)
+    pub fn stop_without_handover(self) -> LocalBoxFuture<'static, Result<()>> {
+        Box::pin(async { Ok(self.close_http().stop_without_handover().await?) })
     }
 
     /// The HTTP server and the registry stop when they are dropped.

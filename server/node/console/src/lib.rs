@@ -35,6 +35,7 @@ mod transactions;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use futures_util::future::BoxFuture;
 use highwater_config::{Budget, DynamicConfig};
 use highwater_controller::ControllerHandle;
 use highwater_controller::authorizer::Authorizer;
@@ -145,8 +146,8 @@ impl Console {
     }
 
     /// The rows of the page of the cluster.
-    pub async fn overview(&self, query: &ConsoleQuery) -> Rows {
-        overview::rows(&Caller::of_node(&self.0), query).await
+    pub fn overview<'a>(&'a self, query: &'a ConsoleQuery) -> BoxFuture<'a, Rows> {
+        Box::pin(async move { overview::rows(&Caller::of_node(&self.0), query).await })
     }
 
     /// Has the pages show the changes of leaders from now on. To be called once, when the node has started: what it
@@ -183,12 +184,17 @@ impl Console {
     ///
     /// # Errors
     /// When there is no such group, or its coordinator does not answer.
-    pub async fn group_offsets(&self, group: &str) -> Result<(GroupOffsets, bool), String> {
-        let group = groups::named(&Caller::of_node(&self.0), group).await;
-        let group = group.map_err(|failure| failure.text)?;
-        let partitions = group.partitions().into_iter();
-        let offsets = partitions
-            .map(|partition| (partition.clone(), group.committed.get(partition).copied()));
-        Ok((offsets.collect(), group.is_rebalancing()))
+    pub fn group_offsets<'a>(
+        &'a self,
+        group: &'a str,
+    ) -> BoxFuture<'a, Result<(GroupOffsets, bool), String>> {
+        Box::pin(async move {
+            let group = groups::named(&Caller::of_node(&self.0), group).await;
+            let group = group.map_err(|failure| failure.text)?;
+            let partitions = group.partitions().into_iter();
+            let offsets = partitions
+                .map(|partition| (partition.clone(), group.committed.get(partition).copied()));
+            Ok((offsets.collect(), group.is_rebalancing()))
+        })
     }
 }

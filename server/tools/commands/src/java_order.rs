@@ -35,7 +35,7 @@ pub(super) fn hash_map_order_by<T>(
         capacity *= 2;
     }
     let mask = u32::try_from(capacity - 1).unwrap_or(u32::MAX);
-    items.sort_by_key(|item| {
+    items.sort_by_cached_key(|item| {
         let hash = hash(item).cast_unsigned();
         (hash ^ (hash >> 16)) & mask
     });

@@ -8,6 +8,7 @@ use std::process::ExitCode;
 
 use anyhow::{Error, Result, anyhow};
 use clap::Subcommand;
+use futures_util::future::LocalBoxFuture;
 use highwater_cluster_client::outage;
 
 use crate::error::{conclude, warn};
@@ -126,7 +127,7 @@ pub enum Tool {
 impl Tool {
     /// Runs the tool, with its output on stdout and errors on stderr.
     pub fn run(self) -> ExitCode {
-        run_on_stdout(async |out| self.dispatch(out).await)
+        run_on_stdout(Box::new(|out| Box::pin(self.dispatch(out))))
     }
 
     async fn dispatch(self, raw: &mut dyn Write) -> Result<()> {
@@ -163,8 +164,11 @@ impl Tool {
     }
 }
 
+/// A command that writes to the output that it is given.
+type Work = Box<dyn FnOnce(&mut dyn Write) -> LocalBoxFuture<'_, Result<()>>>;
+
 /// Runs `work` with stdout, reports its error on stderr, and returns the exit code.
-pub(crate) fn run_on_stdout(work: impl AsyncFnOnce(&mut dyn Write) -> Result<()>) -> ExitCode {
+pub(crate) fn run_on_stdout(work: Work) -> ExitCode {
     highwater_cluster_client::set_warning_handler(warn);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -172,7 +176,7 @@ pub(crate) fn run_on_stdout(work: impl AsyncFnOnce(&mut dyn Write) -> Result<()>
     let result = match runtime {
         Ok(runtime) => {
             let mut out = BufWriter::with_capacity(OUTPUT_BUFFER_BYTES, io::stdout().lock());
-            let result = runtime.block_on(outage::explained(Box::pin(work(&mut out))));
+            let result = runtime.block_on(outage::explained(work(&mut out)));
             // Flush first, so that the output appears before the error message.
             result.and(out.flush().map_err(Error::from))
         }

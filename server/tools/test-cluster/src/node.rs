@@ -197,7 +197,8 @@ impl Run {
 
     async fn serve(&self) -> anyhow::Result<()> {
         let config = Arc::clone(&self.config);
-        let started = highwater_assembly::Node::start(config, self, self.until_asked_to_end());
+        let cancelled = Box::pin(self.until_asked_to_end());
+        let started = highwater_assembly::Node::start(config, self, cancelled);
         let Some(node) = started.await? else {
             return Ok(());
         };

@@ -4,7 +4,8 @@ use super::ShortForm;
 use crate::{console_consumer, console_producer, doctor, groups, replicas, schemas_tool, topics};
 
 /// All short forms, in the order of `highwater --help`.
-pub const SHORT_FORMS: &[ShortForm] = &[
+/// A `const` would compile all commands again in each crate that names it.
+pub static SHORT_FORMS: &[ShortForm] = &[
     ShortForm::of::<console_producer::short::Produce>(
         "produce",
         "Write each line of standard input or of a file to a topic",

@@ -28,7 +28,7 @@ use crate::error::warn;
 use crate::tool::{run_on_stdout, take_hyphen_values};
 
 /// The arguments of a short command.
-pub(crate) trait ShortCommand: Args {
+pub(crate) trait ShortCommand: Args + 'static {
     /// Options that the command accepts only because the Kafka tool behind it does. Each gets a warning.
     const WITHOUT_EFFECT: &[Unused] = &[];
 
@@ -137,7 +137,7 @@ impl ShortForm {
 
 fn start<C: ShortCommand>(matches: &ArgMatches) -> Result<ExitCode, clap::Error> {
     let command = C::from_arg_matches(matches)?;
-    Ok(run_on_stdout(async |out| Box::pin(command.run(out)).await))
+    Ok(run_on_stdout(Box::new(|out| Box::pin(command.run(out)))))
 }
 
 #[cfg(test)]

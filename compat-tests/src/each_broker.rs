@@ -6,6 +6,10 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use crate::broker::{Broker, BrokerKind, BrokerOptions};
 use crate::doctor::Doctor;
+use crate::log_end::log_end;
+
+/// How much of a broker's log a failed test shows.
+const LOG_LINES: usize = 40;
 
 /// The brokers to test, from the environment variable `BROKER`: `highwater` (the default), `kafka` or `both`.
 ///
@@ -57,7 +61,7 @@ pub fn for_each_broker(test: impl Fn(&Broker)) {
 pub fn on_each_reporting(log: impl Fn(BrokerKind) -> String, test: impl Fn(BrokerKind)) {
     on_each(|kind| {
         let result = catch_unwind(AssertUnwindSafe(|| test(kind)));
-        report(kind, &end_of(&log(kind)), result)
+        report(kind, &log_end(&log(kind), LOG_LINES), result)
     });
 }
 
@@ -71,7 +75,7 @@ pub fn for_each_broker_with(options: &BrokerOptions, test: impl Fn(&mut Broker))
         let mut broker =
             Broker::start(kind, options.clone()).unwrap_or_else(|error| panic!("{error:#}"));
         let result = catch_unwind(AssertUnwindSafe(|| test(&mut broker)));
-        report(kind, &end_of(&broker.log()), result)
+        report(kind, &log_end(&broker.log(), LOG_LINES), result)
     });
 }
 
@@ -137,9 +141,4 @@ pub(crate) fn report(kind: BrokerKind, log: &str, outcome: Outcome) -> Outcome {
         eprintln!("passed on {kind}");
     }
     outcome
-}
-
-fn end_of(log: &str) -> String {
-    let lines: Vec<&str> = log.lines().collect();
-    lines[lines.len().saturating_sub(40)..].join("\n")
 }

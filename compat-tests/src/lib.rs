@@ -19,6 +19,7 @@ pub mod groups;
 pub mod highwater;
 pub mod http;
 pub mod java_tools;
+pub mod log_end;
 pub mod node;
 pub mod own_tools;
 mod port;

@@ -40,6 +40,7 @@ pub use view::{PartitionView, Quorum};
 
 use crate::broker::BrokerKind;
 use crate::clock::Clock;
+use crate::log_end::log_end;
 use crate::node::{JavaOptions, Node};
 use crate::process::free_port;
 use crate::raw::Connection;
@@ -350,6 +351,15 @@ impl Cluster {
         Ok(())
     }
 
+    /// Leaves a server property of a node out of its next start.
+    ///
+    /// # Errors
+    /// When there is no such node.
+    pub fn remove_property(&mut self, id: i32, key: &str) -> Result<()> {
+        self.member_mut(id)?.node.remove_property(key);
+        Ok(())
+    }
+
     /// Which implementation this is.
     #[must_use]
     pub fn kind(&self) -> BrokerKind {
@@ -485,10 +495,8 @@ impl Cluster {
     pub fn ends_of_logs(&self, lines: usize) -> String {
         let mut text = String::new();
         for (id, member) in &self.nodes {
-            let log = member.node.log();
-            let all: Vec<&str> = log.lines().collect();
-            let last = all.len().saturating_sub(lines);
-            text.push_str(&format!("---- node {id}:\n{}\n", all[last..].join("\n")));
+            let end = log_end(&member.node.log(), lines);
+            text.push_str(&format!("---- node {id}:\n{end}\n"));
         }
         text
     }

@@ -13,6 +13,7 @@ use super::history::History;
 use super::programs::Programs;
 use super::{Partition, Program, coordinator};
 use crate::clients::Client;
+use crate::log_end::log_end;
 use crate::process::poll;
 use crate::raw::group_id;
 
@@ -399,9 +400,8 @@ impl Group {
 impl Drop for Group {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            let end = |lines: &[&str]| lines[lines.len().saturating_sub(60)..].join("\n");
-            let story = end(&Vec::from_iter(self.story.iter().map(String::as_str)));
-            let log = end(&Vec::from_iter(self.programs.log().lines()));
+            let [story, log] =
+                [self.story.join("\n"), self.programs.log()].map(|it| log_end(&it, 60));
             eprintln!("---- group {}:\n{story}\n---- its clients:\n{log}", self.id);
         }
     }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use compat_tests::broker::{Broker, BrokerOptions};
 use compat_tests::cluster::{Cluster, ClusterOptions};
+use compat_tests::log_end::log_end;
 use compat_tests::process::free_port;
 use compat_tests::raw::{Connection, list_offsets_request, s, topic_name};
 use compat_tests::security::stores;
@@ -248,11 +249,7 @@ impl Bench {
     pub(crate) fn ends_of_logs(&self) -> String {
         const LINES: usize = 10;
         match &self.nodes {
-            Nodes::One(broker) => {
-                let log = broker.log();
-                let lines: Vec<&str> = log.lines().collect();
-                lines[lines.len().saturating_sub(LINES)..].join("\n")
-            }
+            Nodes::One(broker) => log_end(&broker.log(), LINES),
             Nodes::Three(cluster) => cluster.ends_of_logs(LINES),
             // It writes to this program's standard error.
             Nodes::Floor(_) => String::new(),

@@ -14,6 +14,7 @@ use tempfile::NamedTempFile;
 use super::history::{Event, History};
 use crate::clients::transactions_under_faults;
 use crate::cluster::Cluster;
+use crate::log_end::log_end;
 use crate::process::poll;
 
 pub(super) const PARTITIONS: i32 = 3;
@@ -151,10 +152,6 @@ impl Workload {
 
     pub(super) fn end_of_log(&self) -> String {
         let log = std::fs::read_to_string(&self.log).unwrap_or_default();
-        let lines = Vec::from_iter(log.lines());
-        format!(
-            "---- clients:\n{}",
-            lines[lines.len().saturating_sub(40)..].join("\n")
-        )
+        format!("---- clients:\n{}", log_end(&log, 40))
     }
 }

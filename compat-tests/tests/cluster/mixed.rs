@@ -104,8 +104,16 @@ fn a_retention_that_is_left_out_stays_under_the_controller_of_apache_kafka() {
     let mut cluster = Cluster::start(BrokerKind::ApacheKafka, &options)
         .unwrap_or_else(|error| panic!("{error:#}"));
     let describe = format!("--describe --all --broker {HIGHWATER}");
-    for written in [None, None, Some(1)] {
+    for (round, written) in [None, None, Some(1)].into_iter().enumerate() {
         cluster.stop(HIGHWATER).unwrap();
+        // The broker will meet a change of the settings while it has no registration.
+        let (id, servers) = (HIGHWATER.to_string(), cluster.bootstrap());
+        let args = ["unregister", "--id", &id, "-b", &servers];
+        let run = own_tools::run("cluster-tool", &args, b"").unwrap();
+        assert_eq!(run.status, 0, "{}", run.err);
+        let alter =
+            format!("--alter --broker-defaults --add-config log.cleaner.backoff.ms=1400{round}");
+        tool(&cluster, "configs", &alter);
         cluster
             .remove_property(HIGHWATER, "log.retention.ms")
             .unwrap();

@@ -98,24 +98,17 @@ pub fn notes() -> ConfigResource {
     ConfigResource::broker(BrokerId(-5))
 }
 
-/// The keys and values that stay in force when broker `id` leaves them out.
-pub fn remembered(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
-    let mut all = kept(image, id);
-    all.extend(unnoted(image, id));
-    all
-}
-
 /// The keys and values that only the registration of broker `id` has, because its controller writes no notes.
 pub fn unnoted(image: &ClusterImage, id: BrokerId) -> impl Iterator<Item = (&str, &str)> {
     let noted = kept(image, id);
     let features = image.broker(id).into_iter().flat_map(|it| &it.features);
     features
         .filter_map(|it| it.name.strip_prefix(KEEPS_FEATURE)?.split_once('='))
-        .filter(move |(key, _)| !noted.contains_key(key))
+        .filter(move |(key, value)| noted.get(key) != Some(value))
 }
 
 /// The keys and values that are noted for broker `id`.
-pub(super) fn kept(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
+pub fn kept(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
     let own = all_kept(image).filter(|(broker, ..)| *broker == id);
     own.map(|(_, key, value)| (key, value)).collect()
 }

@@ -5,7 +5,7 @@ use super::super::automatic_min_isr::of_new_cluster;
 use super::super::configs::{ConfigOperation, config_record, incremental_alter_configs};
 use super::super::records::UnregisterBrokerRecord;
 use super::super::registration::{register_broker, registration_record};
-use super::super::statements::{self, Statement, kept, on_activation, unnoted};
+use super::super::statements::{Statement, kept, on_activation, unnoted};
 use super::super::topic_rules::MIN_INSYNC_REPLICAS;
 use super::*;
 
@@ -163,9 +163,10 @@ fn a_controller_takes_up_what_its_predecessor_has_ignored() {
     request
         .features
         .extend(stated.iter().map(Statement::to_feature));
-    let ignored = registration_record(request, highwater_types::BrokerEpoch(9), None);
-    let image = apply(&with_minimum("1"), &[ignored.into()]);
-    let in_force = statements::remembered(&image, BrokerId(1));
+    let ignored = registration_record(request, highwater_types::BrokerEpoch(99), None);
+    let noted_before = started(&with_minimum("1"), 1, &[keeps(Some("2592000000"))]);
+    let image = apply(&noted_before, &[ignored.into()]);
+    let in_force = unnoted(&image, BrokerId(1));
     assert_eq!(Vec::from_iter(in_force), [(RETENTION, "-1")]);
     let image = apply(&image, &on_activation(&image, None));
     assert_eq!(unnoted(&image, BrokerId(1)).count(), 0);

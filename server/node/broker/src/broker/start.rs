@@ -33,8 +33,8 @@ use super::running::RunningBroker;
 use super::start_error::StartError;
 use super::variable_users::hand_users_to_variables;
 use super::wiring::{
-    apply_dynamic_config, broker_subscribers, config_subscriber, controller_registration,
-    not_started, own_voter, recover_metadata, registration,
+    StoredSettings, broker_subscribers, config_subscriber, controller_registration, not_started,
+    own_voter, recover_metadata, registration,
 };
 use crate::log_dirs::LogDirs;
 use crate::node::{Broker, Stage};
@@ -80,7 +80,8 @@ impl RunningBroker {
         let replica = recover_metadata(&logs, &cluster_id, &configured)?;
         let id = BrokerId(configured.node_id);
         let image = Arc::clone(replica.image());
-        let current = apply_dynamic_config(&config, &image, id);
+        let stored_settings = StoredSettings::new(&config, &image, id);
+        let current = stored_settings.apply(&image);
         if current.quorum.roles.broker {
             // Before a registration changes the cluster. The metadata on the disk may be out of date, so also after it.
             check_dead_keys(&config).map_err(|error| not_started(&logs, error))?;
@@ -128,11 +129,10 @@ impl RunningBroker {
             server.settings(),
         );
         let follow_config = config_subscriber(
-            id,
+            stored_settings,
             &broker.replicas,
             &broker.groups,
             &broker.transactions,
-            &broker.config,
             server.settings(),
             security,
         );

@@ -208,30 +208,48 @@ fn end_points(
 }
 
 /// Puts the broker's configuration in the metadata into effect.
-pub(super) fn apply_dynamic_config(
-    config: &DynamicConfig,
-    image: &ClusterImage,
+pub(super) struct StoredSettings {
+    config: Arc<DynamicConfig>,
     id: BrokerId,
-) -> Arc<BrokerConfig> {
-    config.remember(&statements::remembered(image, id));
-    let entries = |resource| image.configs(&resource).cloned().unwrap_or_default();
-    config.apply(
-        &entries(ConfigResource::default_broker()),
-        &entries(ConfigResource::broker(id)),
-    )
+    /// What only the last registration before this start has. It holds for the whole run, because the broker may meet its
+    /// own unregistration while it catches up.
+    unnoted: Vec<(String, String)>,
+}
+
+impl StoredSettings {
+    pub(super) fn new(config: &Arc<DynamicConfig>, on_disk: &ClusterImage, id: BrokerId) -> Self {
+        let unnoted = statements::unnoted(on_disk, id);
+        let unnoted = unnoted.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        Self {
+            config: Arc::clone(config),
+            id,
+            unnoted: unnoted.collect(),
+        }
+    }
+
+    pub(super) fn apply(&self, image: &ClusterImage) -> Arc<BrokerConfig> {
+        let mut remembered = statements::kept(image, self.id);
+        remembered.extend(self.unnoted.iter().map(|(key, value)| (&**key, &**value)));
+        self.config.remember(&remembered);
+        let entries = |resource| image.configs(&resource).cloned().unwrap_or_default();
+        self.config.apply(
+            &entries(ConfigResource::default_broker()),
+            &entries(ConfigResource::broker(self.id)),
+        )
+    }
 }
 
 /// Puts changes of the configuration of a node, whatever its roles are, into effect.
 pub(super) fn config_subscriber(
-    id: BrokerId,
+    stored: StoredSettings,
     replicas: &Arc<ReplicaManager>,
     groups: &Arc<GroupCoordinator>,
     transactions: &Arc<TransactionCoordinator>,
-    config: &Arc<DynamicConfig>,
     network: NetworkSettings,
     security: Arc<NodeSecurity>,
 ) -> MetadataSubscriber {
-    let (replicas, config) = (Arc::clone(replicas), Arc::clone(config));
+    let (id, config) = (stored.id, Arc::clone(&stored.config));
+    let replicas = Arc::clone(replicas);
     let (groups, transactions) = (Arc::clone(groups), Arc::clone(transactions));
     transactions
         .set_verification_enabled(config.current().transaction_partition_verification_enable);
@@ -248,7 +266,7 @@ pub(super) fn config_subscriber(
             return;
         }
         let before = config.current();
-        let now = apply_dynamic_config(&config, image, id);
+        let now = stored.apply(image);
         if now.topic_defaults != before.topic_defaults {
             replicas.set_log_defaults(image, now.topic_defaults.clone());
         }

@@ -6,11 +6,10 @@ use std::io::Write;
 use anyhow::Result;
 use clap::Args;
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo, requests};
+use highwater_tool_basics::cluster_options::ClusterOptions;
+use highwater_tool_basics::error::fail_at_end;
 use highwater_wire::Api;
 use kafka_protocol::messages::ApiVersionsResponse;
-
-use crate::cluster_options::ClusterOptions;
-use crate::error::fail_at_end;
 
 /// The controller-only API keys, which are listed only for nodes that serve them.
 const OF_CONTROLLERS: [i16; 12] = [52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82];

@@ -6,15 +6,13 @@ use std::path::PathBuf;
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_tool_basics::cluster_options::EitherBootstrap;
+use highwater_tool_basics::error::fail_on;
 use highwater_wire::messages::UnregisterControllerRequest;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
-use kafka_protocol::messages::{
-    BrokerId, DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest,
-};
+use kafka_protocol::messages::{BrokerId, UnregisterBrokerRequest};
 
 use crate::broker_api_versions;
-use crate::cluster_options::EitherBootstrap;
-use crate::error::fail_on;
 
 /// Commands of the tool.
 #[derive(Debug, Subcommand)]
@@ -82,7 +80,7 @@ impl Connection {
 pub(super) async fn run(command: ClusterCommand, out: &mut dyn Write) -> Result<()> {
     match command {
         ClusterCommand::ClusterId(connection) => {
-            let described = describe(&connection.cluster(out)?, false).await?;
+            let described = connection.cluster(out)?.describe(false).await?;
             Ok(writeln!(out, "Cluster ID: {}", described.cluster_id)?)
         }
         ClusterCommand::Unregister(node) => {
@@ -104,7 +102,10 @@ pub(super) async fn run(command: ClusterCommand, out: &mut dyn Write) -> Result<
                     "The option --include-fenced-brokers is only supported with --bootstrap-server option"
                 );
             }
-            let mut described = describe(&connection.cluster(out)?, include_fenced_brokers).await?;
+            let mut described = connection
+                .cluster(out)?
+                .describe(include_fenced_brokers)
+                .await?;
             described.brokers.sort_by_key(|node| node.broker_id);
             Ok(print_endpoints(&described.brokers, are_brokers, out)?)
         }
@@ -112,18 +113,6 @@ pub(super) async fn run(command: ClusterCommand, out: &mut dyn Write) -> Result<
             broker_api_versions::print(&connection.cluster(out)?, out).await
         }
     }
-}
-
-pub(crate) async fn describe(
-    cluster: &Cluster,
-    with_fenced: bool,
-) -> Result<DescribeClusterResponse, KafkaError> {
-    let request = DescribeClusterRequest::default()
-        .with_endpoint_type(cluster.endpoint_type())
-        .with_include_fenced_brokers(with_fenced);
-    let response = cluster.call_any("listNodes", &request).await?;
-    KafkaError::check(response.error_code, response.error_message.as_deref())?;
-    Ok(response)
 }
 
 async fn unregister_broker(cluster: &Cluster, id: i32) -> Result<(), KafkaError> {

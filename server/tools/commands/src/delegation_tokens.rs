@@ -10,6 +10,9 @@ use bytes::Bytes;
 use clap::Args;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 use highwater_config::Secret;
+use highwater_tool_basics::cluster_options::connect;
+use highwater_tool_basics::date::DateFormat;
+use highwater_tool_basics::options::{Given, only_action};
 use kafka_protocol::messages::create_delegation_token_request::CreatableRenewers;
 use kafka_protocol::messages::describe_delegation_token_request::DescribeDelegationTokenOwner;
 use kafka_protocol::messages::describe_delegation_token_response::{
@@ -21,9 +24,6 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use crate::cluster_options::connect;
-use crate::date::DateFormat;
-use crate::options::{Given, only_action};
 use crate::principal::split_principal;
 use crate::table::Table;
 

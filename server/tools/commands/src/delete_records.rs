@@ -9,6 +9,8 @@ use clap::Args;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, REQUEST_TIMEOUT_MS, Results, TopicPartition, by_topic,
 };
+use highwater_tool_basics::cluster_options::ClusterOptions;
+use highwater_tool_basics::error::fail_at_end;
 use highwater_wire::strings::topic_name;
 use kafka_protocol::messages::DeleteRecordsRequest;
 use kafka_protocol::messages::delete_records_request::{
@@ -16,8 +18,6 @@ use kafka_protocol::messages::delete_records_request::{
 };
 use kafka_protocol::messages::delete_records_response::DeleteRecordsResponse;
 
-use crate::cluster_options::ClusterOptions;
-use crate::error::fail_at_end;
 use crate::json;
 use crate::lists::{duplicates, joined};
 

@@ -8,10 +8,9 @@ use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use highwater_cluster::topic_name::is_internal;
 use highwater_cluster_client::admin::{TopicListing, TopicPartition};
-
-use crate::cluster_options::ClusterOptions;
-use crate::error::{reason, warn_and_fail};
-use crate::patterns::TopicPattern;
+use highwater_tool_basics::cluster_options::ClusterOptions;
+use highwater_tool_basics::error::{reason, warn_and_fail};
+use highwater_tool_basics::patterns::TopicPattern;
 
 /// The offset that a broker returns if no record matches the timestamp.
 const NO_OFFSET: i64 = -1;

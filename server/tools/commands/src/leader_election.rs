@@ -8,10 +8,10 @@ use anyhow::{Result, bail};
 use clap::{ArgGroup, Args};
 use highwater_cluster_client::admin::requests::{self, ElectionType};
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition};
+use highwater_tool_basics::cluster_options::connect;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
-use crate::cluster_options::connect;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order_by, partition_hash};
 use crate::json;
 use crate::lists::duplicates;

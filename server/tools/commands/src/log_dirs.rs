@@ -6,12 +6,12 @@ use std::io::Write;
 use anyhow::{Result, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::{KafkaError, replicas_in};
+use highwater_tool_basics::cluster_options::ClusterOptions;
+use highwater_tool_basics::error::fail_at_end;
 use kafka_protocol::messages::DescribeLogDirsResponse;
 use kafka_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use serde::Serialize;
 
-use crate::cluster_options::ClusterOptions;
-use crate::error::fail_at_end;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order, hash_map_order_by, partition_hash};
 use crate::lists::{java_int, joined};
 

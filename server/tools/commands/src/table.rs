@@ -3,7 +3,7 @@
 use std::io;
 use std::io::Write;
 
-use crate::printable::cell;
+use highwater_tool_basics::printable::cell;
 
 /// A heading and a line for each row.
 pub(crate) struct Table<'a, Row> {

@@ -10,14 +10,14 @@ use anyhow::{Error, Result, anyhow};
 use clap::Subcommand;
 use futures_util::future::LocalBoxFuture;
 use highwater_cluster_client::outage;
+use highwater_record_tools::{self as record_tools, RecordTool};
+use highwater_tool_basics::error::{conclude, warn};
+use highwater_tool_basics::printable::Printable;
 
-use crate::error::{conclude, warn};
-use crate::printable::Printable;
 use crate::{
-    acls, broker_api_versions, cluster_tool, configs, console_consumer, console_producer,
-    consumer_groups, consumer_perf_test, delegation_tokens, delete_records, dump_log, features,
-    get_offsets, groups, leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign,
-    rebalance, share_groups, streams_groups, topics, transactions,
+    acls, broker_api_versions, cluster_tool, configs, consumer_groups, delegation_tokens,
+    delete_records, dump_log, features, get_offsets, groups, leader_election, log_dirs,
+    metadata_quorum, reassign, rebalance, share_groups, streams_groups, topics, transactions,
 };
 
 /// The subcommand for `kafka-cluster.sh`, because `highwater cluster` starts brokers.
@@ -74,19 +74,19 @@ pub enum Tool {
     StreamsGroups(streams_groups::StreamsGroupsArguments),
     /// Print the records of topics
     #[command(display_order = 130)]
-    ConsoleConsumer(console_consumer::ConsoleConsumerArguments),
+    ConsoleConsumer(record_tools::ConsoleConsumerArguments),
     /// Print records of a topic as a member of a share group
     #[command(display_order = 132)]
-    ConsoleShareConsumer(console_consumer::share::ConsoleShareConsumerArguments),
+    ConsoleShareConsumer(record_tools::ConsoleShareConsumerArguments),
     /// Produce a record for each line of standard input
     #[command(display_order = 131)]
-    ConsoleProducer(console_producer::ConsoleProducerArguments),
+    ConsoleProducer(record_tools::ConsoleProducerArguments),
     /// Measure how fast records are consumed
     #[command(display_order = 210)]
-    ConsumerPerfTest(consumer_perf_test::ConsumerPerfTestArguments),
+    ConsumerPerfTest(record_tools::ConsumerPerfTestArguments),
     /// Measure how fast records are produced
     #[command(display_order = 211)]
-    ProducerPerfTest(producer_perf_test::ProducerPerfTestArguments),
+    ProducerPerfTest(record_tools::ProducerPerfTestArguments),
     /// Print the contents of log segments, indexes and snapshots
     #[command(display_order = 200)]
     DumpLog(dump_log::DumpLogArguments),
@@ -144,15 +144,23 @@ impl Tool {
             Tool::MetadataQuorum(arguments) => metadata_quorum::run(arguments, out).await,
             Tool::DeleteRecords(arguments) => delete_records::run(arguments, out).await,
             Tool::ConsumerGroups(arguments) => consumer_groups::run(arguments, out).await,
-            Tool::ConsoleConsumer(arguments) => console_consumer::run(arguments, out.0).await,
+            Tool::ConsoleConsumer(arguments) => {
+                RecordTool::ConsoleConsumer(arguments).run(out.0).await
+            }
             Tool::ShareGroups(arguments) => share_groups::run(arguments, out).await,
             Tool::StreamsGroups(arguments) => streams_groups::run(arguments, out).await,
             Tool::ConsoleShareConsumer(arguments) => {
-                console_consumer::share::run(arguments, out.0).await
+                RecordTool::ShareConsumer(arguments).run(out.0).await
             }
-            Tool::ConsoleProducer(arguments) => console_producer::run(arguments, out).await,
-            Tool::ConsumerPerfTest(arguments) => consumer_perf_test::run(arguments, out).await,
-            Tool::ProducerPerfTest(arguments) => producer_perf_test::run(arguments, out).await,
+            Tool::ConsoleProducer(arguments) => {
+                RecordTool::ConsoleProducer(arguments).run(out).await
+            }
+            Tool::ConsumerPerfTest(arguments) => {
+                RecordTool::ConsumerPerfTest(arguments).run(out).await
+            }
+            Tool::ProducerPerfTest(arguments) => {
+                RecordTool::ProducerPerfTest(arguments).run(out).await
+            }
             Tool::Cluster(command) => cluster_tool::run(command, out).await,
             Tool::Features(arguments) => features::run(arguments, out).await,
             Tool::Transactions(arguments) => transactions::run(arguments, out).await,

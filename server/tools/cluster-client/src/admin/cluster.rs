@@ -8,7 +8,7 @@ use std::time::Duration;
 use highwater_host::random;
 use highwater_wire::client::{Backoff, Client, ClientConfig, ClientError, requests};
 use kafka_protocol::messages::{
-    BrokerId, DescribeClusterRequest, MetadataRequest, MetadataResponse,
+    BrokerId, DescribeClusterRequest, DescribeClusterResponse, MetadataRequest, MetadataResponse,
 };
 use kafka_protocol::protocol::Request;
 use parking_lot::Mutex;
@@ -341,6 +341,19 @@ impl Cluster {
             .await?;
         let known = self.known.lock();
         Ok(known.values().map(|node| node.info.clone()).collect())
+    }
+
+    /// Asks any node for the cluster's id and its nodes.
+    ///
+    /// # Errors
+    /// When no node responds, or the request is refused.
+    pub async fn describe(&self, with_fenced: bool) -> Result<DescribeClusterResponse, KafkaError> {
+        let request = DescribeClusterRequest::default()
+            .with_endpoint_type(self.endpoint_type())
+            .with_include_fenced_brokers(with_fenced);
+        let response = self.call_any("listNodes", &request).await?;
+        KafkaError::check(response.error_code, response.error_message.as_deref())?;
+        Ok(response)
     }
 
     /// Looks up a node in the cached metadata.

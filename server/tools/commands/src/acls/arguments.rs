@@ -5,9 +5,8 @@ use std::path::PathBuf;
 use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster::acls::PatternType;
-
-use crate::cluster_options::EitherBootstrap;
-use crate::options::{Given, only_action};
+use highwater_tool_basics::cluster_options::EitherBootstrap;
+use highwater_tool_basics::options::{Given, only_action};
 
 /// Options of the tool.
 #[derive(Debug, Args)]

@@ -10,11 +10,11 @@ use std::io::{self, Write};
 use anyhow::{Result, bail};
 use highwater_cluster::acls::{PatternType, host_warnings};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_tool_basics::error::{fail_on, warn};
 
 pub(crate) use self::arguments::AclsArguments;
 use self::arguments::Action;
 use self::plan::{Bindings, Entry};
-use crate::error::{fail_on, warn};
 
 pub(super) async fn run(arguments: AclsArguments, out: &mut dyn Write) -> Result<()> {
     let action = arguments.action()?;

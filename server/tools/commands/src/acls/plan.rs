@@ -6,11 +6,11 @@ use std::fmt;
 use anyhow::{Result, bail, ensure};
 use highwater_cluster::acls::Operation::{self, *};
 use highwater_cluster::acls::{CLUSTER_NAME, PatternType, Permission, ResourceType, WILDCARD};
+use highwater_tool_basics::error::warn;
+use highwater_tool_basics::printable::cell;
 
 use super::arguments::AclsArguments;
-use crate::error::warn;
 use crate::principal::{split_principal, trim};
-use crate::printable::cell;
 
 /// The resources that an ACL is on, or a filter for such patterns.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

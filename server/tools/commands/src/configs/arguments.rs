@@ -5,9 +5,8 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use highwater_config::Secret;
-
-use crate::cluster_options::EitherBootstrap;
-use crate::options::Given;
+use highwater_tool_basics::cluster_options::EitherBootstrap;
+use highwater_tool_basics::options::Given;
 
 /// Options of the tool.
 #[derive(Debug, Args)]

@@ -6,12 +6,12 @@ use std::io::Write;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType};
+use highwater_tool_basics::printable::cell;
 use kafka_protocol::messages::ListConfigResourcesRequest;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use super::entity::{Entity, EntityType};
 use crate::java_order::hash_map_order;
-use crate::printable::cell;
 
 /// Prints the settings of the entity, or of all of its type.
 pub(super) async fn describe(

@@ -251,8 +251,9 @@ fn parse_type(name: &str) -> Result<EntityType> {
 
 #[cfg(test)]
 mod tests {
+    use highwater_tool_basics::options;
+
     use super::*;
-    use crate::options;
 
     fn whose(line: &str, action: Action) -> Result<Whose, String> {
         choose(&options::parse(line).expect("parses"), action).map_err(|error| error.to_string())

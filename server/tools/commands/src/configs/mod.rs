@@ -15,10 +15,10 @@ pub(crate) use arguments::ConfigsArguments;
 
 use anyhow::{Result, bail};
 use highwater_cluster_client::admin::KafkaError;
+use highwater_tool_basics::options::only_action;
 
 use self::arguments::Action;
 use self::entity::Whose;
-use crate::options::only_action;
 
 pub(super) async fn run(arguments: ConfigsArguments, out: &mut dyn Write) -> Result<()> {
     let (action, whose) = check(&arguments)?;
@@ -61,8 +61,9 @@ fn check(arguments: &ConfigsArguments) -> Result<(Action, Whose)> {
 
 #[cfg(test)]
 mod tests {
+    use highwater_tool_basics::options;
+
     use super::*;
-    use crate::options;
 
     fn checked(line: &str) -> Result<(Action, Whose), String> {
         let arguments = options::parse(&format!("--bootstrap-server h:1 {line}"));

@@ -5,6 +5,7 @@ use std::io::Write;
 use anyhow::{Result, anyhow, ensure};
 use highwater_cluster::quotas::{CLIENT_ID, IP, MATCH_ANY, MATCH_DEFAULT, MATCH_EXACT, USER};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_tool_basics::printable::cell;
 use highwater_wire::java::java_hash;
 use kafka_protocol::messages::alter_client_quotas_request::{self as altered, OpData};
 use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
@@ -15,7 +16,6 @@ use kafka_protocol::protocol::StrBytes;
 use super::entity::Client;
 use super::parse::Settings;
 use crate::java_order::{hash_map_order, hash_map_order_by};
-use crate::printable::cell;
 use highwater_contents::internal_json::java_double;
 
 /// The types of entities, and how each is printed.

@@ -6,6 +6,7 @@ use anyhow::{Result, anyhow, bail, ensure};
 use highwater_cluster::scram::{ITERATIONS, ScramMechanism};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
 use highwater_security::sasl::scram::{Algorithm, random_salt, salted_password};
+use highwater_tool_basics::printable::cell;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
@@ -16,7 +17,6 @@ use kafka_protocol::messages::{
 };
 
 use super::parse::Settings;
-use crate::printable::cell;
 
 /// Prints a line for `user`, or for all users, if they have a credential.
 pub(super) async fn describe(

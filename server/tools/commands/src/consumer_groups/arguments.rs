@@ -2,10 +2,10 @@
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
+use highwater_tool_basics::error::warn;
+use highwater_tool_basics::options::{Given, only_action};
 
-use crate::error::warn;
 use crate::group_admin::{GroupOptions, RelativeReset, SCENARIOS, choose};
-use crate::options::{Given, only_action};
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -138,8 +138,9 @@ impl ConsumerGroupsArguments {
 
 #[cfg(test)]
 mod tests {
+    use highwater_tool_basics::options;
+
     use super::*;
-    use crate::options;
 
     fn check(line: &str) -> Result<String, String> {
         let arguments: ConsumerGroupsArguments =

@@ -13,19 +13,19 @@ use anyhow::Result;
 pub(crate) use arguments::ConsumerGroupsArguments;
 use futures_util::future::join_all;
 use highwater_cluster_client::admin::{Cluster, Committed, KafkaError, TopicPartition};
+use highwater_tool_basics::connection::Style;
+use highwater_tool_basics::error::{warn, warn_and_fail};
+use highwater_tool_basics::printable::cell;
 use highwater_wire::re2;
 use kafka_protocol::ResponseError;
 
 use self::arguments::Action;
 use self::groups::wanted;
 pub(crate) use self::offsets::Logs;
-use crate::error::{warn, warn_and_fail};
 use crate::group_admin::position::Position;
 use crate::group_admin::{
     self, GroupOptions, committed, print_remark, report_deletions, report_failure,
 };
-use crate::printable::cell;
-use crate::short_forms::Style;
 
 /// The name of this group type in messages.
 const KIND: &str = "consumer";

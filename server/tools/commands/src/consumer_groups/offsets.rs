@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use highwater_cluster_client::admin::{
     Cluster, Committed, EARLIEST, KafkaError, LATEST, TopicPartition,
 };
+use highwater_tool_basics::connection::Style;
+use highwater_tool_basics::error::warn;
+use highwater_tool_basics::printable::cell;
 
 use super::groups::Description;
 use super::tables::Row;
 use super::{Standing, shows_offsets};
-use crate::error::warn;
 use crate::group_admin::position::whole_topics;
 use crate::group_admin::tables::{MISSING, assignment};
 use crate::group_admin::{GroupOptions, Offsets};
-use crate::printable::cell;
-use crate::short_forms::Style;
 
 /// The first and the end offsets of the partitions that some groups read.
 #[derive(Default)]

@@ -7,14 +7,14 @@ use anyhow::Result;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _};
 use highwater_cluster_client::admin::Cluster;
+use highwater_tool_basics::error::warn_and_fail;
+use highwater_tool_basics::printable::cell;
 use kafka_protocol::ResponseError;
 
 use super::arguments::ConsumerGroupsArguments;
 use super::groups;
-use crate::error::warn_and_fail;
 use crate::group_admin::reset::Reset;
 use crate::group_admin::{Offsets, committed};
-use crate::printable::cell;
 
 /// Each has the metadata of its topics in memory while it is planned.
 const GROUPS_AT_ONCE: usize = 32;

@@ -11,13 +11,14 @@ use anyhow::{Result, bail};
 use clap::Args;
 use highwater_cluster_client::admin::Direct;
 use highwater_doctor::{Finding, Scope, Section, Severity, examine, facts, is_thorough};
+use highwater_tool_basics::connection::Connection;
+use highwater_tool_basics::error::Exit;
+use highwater_tool_basics::printable::Printable;
 use serde::Serialize;
 
 pub(crate) use self::ask::{FENCED_FROM, connection_to, patience_with_fenced};
 use self::survey::{NotAsked, Survey};
-use crate::error::Exit;
-use crate::printable::Printable;
-use crate::short_forms::{Connection, ShortCommand};
+use crate::short_forms::ShortCommand;
 
 const CLIENT_ID: &str = "highwater-doctor";
 

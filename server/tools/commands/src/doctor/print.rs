@@ -6,9 +6,9 @@ use std::iter::{once, repeat};
 use highwater_diagnosis::text::{counted, duration, quoted};
 
 use highwater_doctor::{Finding, Section, Severity, by_cause};
+use highwater_tool_basics::printable::cell;
 
 use super::Diagnosis;
-use crate::printable::cell;
 
 pub(super) fn diagnosis(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     for line in diagnosis.facts.iter().flat_map(Section::text) {

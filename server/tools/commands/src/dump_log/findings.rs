@@ -1,6 +1,6 @@
 //! The problems found in the dumped files.
 
-use crate::error::warn;
+use highwater_tool_basics::error::warn;
 
 /// The problems found so far, each list under a heading. They are printed on stderr after all files are dumped.
 #[derive(Debug, Default)]

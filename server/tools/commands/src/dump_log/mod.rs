@@ -13,10 +13,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Error, Result, ensure};
 use clap::Args;
+use highwater_tool_basics::error::warn;
 
 use self::decoder::Decoder;
 use self::findings::Findings;
-use crate::error::warn;
 
 /// The decoder of keys and values unless another is named.
 const STRING_DECODER: &str = "org.apache.kafka.tools.api.StringDecoder";
@@ -173,9 +173,10 @@ impl DumpLogArguments {
 
 #[cfg(test)]
 mod tests {
+    use highwater_tool_basics::options;
+
     use super::*;
     use crate::dump_log::files::base_offset;
-    use crate::options;
 
     fn parse(words: &[&str]) -> DumpLogArguments {
         options::parse(&words.join(" ")).expect("sound arguments")

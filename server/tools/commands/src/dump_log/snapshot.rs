@@ -6,10 +6,10 @@ use std::path::Path;
 use anyhow::{Result, anyhow};
 use highwater_storage::index::read_transaction_index;
 use highwater_storage::producer_state::{ProducerSnapshot, SnapshotEntry, SnapshotError};
+use highwater_tool_basics::error::warn_and_fail;
 
 use super::files::read;
 use super::log::optional_long;
-use crate::error::warn_and_fail;
 
 pub(super) fn dump_transaction_index(file: &Path, out: &mut dyn Write) -> Result<()> {
     let entries = read_transaction_index(&read(file)?);

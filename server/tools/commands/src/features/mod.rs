@@ -9,9 +9,9 @@ use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use highwater_cluster::image::METADATA_VERSION_FEATURE;
 use highwater_cluster_client::admin::{Cluster, KafkaError, requests};
+use highwater_tool_basics::cluster_options::EitherBootstrap;
 
 use self::update::{Levels, Operation, update};
-use crate::cluster_options::EitherBootstrap;
 use crate::releases;
 
 /// Options of the tool.

@@ -5,6 +5,7 @@ use std::io::Write;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, Committer, KafkaError, TopicPartition, by_topic};
+use highwater_tool_basics::printable::cell;
 use highwater_wire::strings::{group_id, topic_name};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::offset_delete_request::{
@@ -15,7 +16,6 @@ use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 use super::reset::parse_partitions;
 use super::tables::or_missing;
 use super::{GROUP_ERRORS, Offsets, note_refused_deletion, print_error, print_remark};
-use crate::printable::cell;
 use crate::table::Table;
 
 /// The errors of an offset deletion that concern a single partition.

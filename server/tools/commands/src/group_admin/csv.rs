@@ -10,8 +10,7 @@ use csv::{ReaderBuilder, StringRecord, WriterBuilder};
 use highwater_cluster_client::admin::TopicPartition;
 use highwater_config::text::{is_invisible, numbered_lines};
 use highwater_diagnosis::text::is_unprintable;
-
-use crate::printable::cell;
+use highwater_tool_basics::printable::cell;
 
 pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 

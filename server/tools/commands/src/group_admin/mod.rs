@@ -13,6 +13,8 @@ use std::io::Write;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, KafkaError, NodeInfo};
+use highwater_tool_basics::error::{fail_at_end, in_full};
+use highwater_tool_basics::printable::cell;
 use highwater_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 use highwater_wire::strings::group_id;
 use kafka_protocol::ResponseError;
@@ -21,9 +23,7 @@ use kafka_protocol::protocol::Request;
 
 pub(crate) use self::csv::Offsets;
 pub(crate) use self::options::{Action, GroupOptions, RelativeReset, SCENARIOS, choose};
-use crate::error::{fail_at_end, in_full};
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
-use crate::printable::cell;
 
 /// The errors of `--delete-offsets` that concern the whole group.
 pub(crate) const GROUP_ERRORS: [ResponseError; 4] = [

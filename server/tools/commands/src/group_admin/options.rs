@@ -5,10 +5,9 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use highwater_cluster_client::admin::Cluster;
-
-use crate::cluster_options::CLIENT_ID;
-use crate::properties::properties_of_file;
-use crate::short_forms::Style;
+use highwater_tool_basics::cluster_options::CLIENT_ID;
+use highwater_tool_basics::connection::Style;
+use highwater_tool_basics::properties::properties_of_file;
 
 /// The options that choose the target offsets of a reset.
 pub(crate) const SCENARIOS: [&str; 8] = [

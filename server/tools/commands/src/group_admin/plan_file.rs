@@ -6,9 +6,9 @@ use std::str::FromStr;
 
 use highwater_cluster_client::admin::TopicPartition;
 use highwater_config::text::{TextError, is_invisible, read_text};
+use highwater_tool_basics::error::warn;
 
 use super::csv::{Offsets, Row, normalised, rows, unguarded};
-use crate::error::warn;
 
 const SEPARATORS: [char; 3] = [',', ';', '\t'];
 const COLUMNS: [&str; 4] = ["group", "topic", "partition", "offset"];

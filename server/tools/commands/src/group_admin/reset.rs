@@ -10,13 +10,13 @@ use highwater_cluster_client::admin::{
 };
 use highwater_config::text::TextError;
 use highwater_host::clock::now_ms;
+use highwater_tool_basics::error::warn;
 use kafka_protocol::ResponseError;
 
 use super::{
     Failure, GroupOptions, Offsets, RelativeReset, bare, csv, plan_file, print_error, print_remark,
     tables, time, wrapped,
 };
-use crate::error::warn;
 use crate::lists::joined;
 
 /// The offset reset that the options request.

@@ -11,13 +11,13 @@ use std::time::Duration;
 use anyhow::Result;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use highwater_cluster_client::admin::Cluster;
+use highwater_tool_basics::error::{reason, warn_and_fail};
+use highwater_tool_basics::printable::cell;
 use tokio::time::timeout;
 
 use super::kind::Kind;
 use crate::consumer_groups::{Logs, Standing};
-use crate::error::{reason, warn_and_fail};
 use crate::group_admin::GroupOptions;
-use crate::printable::cell;
 use crate::{share_groups, streams_groups};
 
 /// How long after the last answer the groups that have answered wait for the others.

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail};
 use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
-
-use crate::printable::cell;
+use highwater_tool_basics::printable::cell;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {

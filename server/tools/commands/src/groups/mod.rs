@@ -12,14 +12,14 @@ use clap::Args;
 use futures_util::future::try_join_all;
 use highwater_cluster::topic_name::GROUP_METADATA_TOPIC;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_tool_basics::cluster_options::ClusterOptions;
+use highwater_tool_basics::error::{fail_on, warn_and_fail};
+use highwater_tool_basics::printable::cell;
 use kafka_protocol::messages::ListGroupsRequest;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::protocol::StrBytes;
 
-use crate::cluster_options::ClusterOptions;
-use crate::error::{fail_on, warn_and_fail};
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
-use crate::printable::cell;
 
 /// The types of groups, as they are printed.
 const TYPES: [&str; 4] = ["Classic", "Consumer", "Share", "Streams"];

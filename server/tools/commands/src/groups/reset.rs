@@ -7,19 +7,20 @@ use anyhow::{Result, anyhow, bail, ensure};
 use clap::{Args, value_parser};
 use highwater_cluster_client::admin::{Cluster, EARLIEST, LATEST, TopicPartition};
 use highwater_host::clock::now_ms;
+use highwater_tool_basics::connection::Connection;
+use highwater_tool_basics::error::{in_full, warn};
+use highwater_tool_basics::printable::cell;
+use highwater_tool_basics::since;
 use kafka_protocol::ResponseError;
 
 use super::HAS_MEMBERS;
 use super::kind::{Kind, kind_of, kinds, not_listed};
-use crate::console_consumer::since;
-use crate::error::{in_full, warn};
 use crate::group_admin::position::{Position, whole_topics};
 use crate::group_admin::reset::{check_leaders, offsets_at, parse_partitions, within_range};
 use crate::group_admin::tables::or_missing;
 use crate::group_admin::{Offsets, committed};
 use crate::lists::joined;
-use crate::printable::cell;
-use crate::short_forms::{Connection, ShortCommand, Unused};
+use crate::short_forms::{ShortCommand, Unused};
 use crate::table::Table;
 use crate::{consumer_groups, share_groups, streams_groups};
 

@@ -6,16 +6,17 @@ use std::io::Write;
 use anyhow::{Context as _, Result};
 use clap::Args;
 use futures_util::future::join_all;
+use highwater_tool_basics::connection::{Connection, Style};
+use highwater_tool_basics::error::warn;
+use highwater_tool_basics::printable::{Printable, cell};
 use indexmap::IndexSet;
 use kafka_protocol::ResponseError;
 
 use super::describe::describe;
 use super::kind::{Kind, kind_of, kinds, not_listed};
 use super::{Filter, HAS_MEMBERS, print_list, report_unlisted};
-use crate::error::warn;
 use crate::group_admin::{self, GroupOptions};
-use crate::printable::{Printable, cell};
-use crate::short_forms::{Changes, Connection, ShortCommand, Style, Unused};
+use crate::short_forms::{Changes, ShortCommand, Unused};
 
 #[derive(Debug, Args)]
 pub(crate) struct List {

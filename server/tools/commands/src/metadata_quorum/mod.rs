@@ -11,10 +11,9 @@ use clap::{Args, Subcommand};
 use highwater_cluster::topic_name::CLUSTER_METADATA_TOPIC;
 use highwater_cluster_client::admin::{Cluster, KafkaError, requests};
 use highwater_host::clock::now_ms;
+use highwater_tool_basics::cluster_options::EitherBootstrap;
+use highwater_tool_basics::properties::properties_of_file;
 use kafka_protocol::messages::{DescribeClusterRequest, DescribeQuorumResponse};
-
-use crate::cluster_options::EitherBootstrap;
-use crate::properties::properties_of_file;
 
 /// Options of the tool.
 #[derive(Debug, Args)]

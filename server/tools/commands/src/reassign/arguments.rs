@@ -4,9 +4,8 @@ use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use clap::Args;
-
-use crate::cluster_options::EitherBootstrap;
-use crate::options::{Given, only_action};
+use highwater_tool_basics::cluster_options::EitherBootstrap;
+use highwater_tool_basics::options::{Given, only_action};
 
 const DIRECTORY_THROTTLE: &str = "replica-alter-log-dirs-throttle";
 

@@ -14,10 +14,10 @@ use anyhow::Result;
 pub(crate) use arguments::ReassignPartitionsArguments;
 pub(crate) use execute::{Wanted, alter};
 use highwater_cluster_client::admin::Cluster;
+use highwater_tool_basics::error::{fail_on, reason};
 pub(crate) use throttle::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS};
 
 use self::arguments::{Action, check};
-use crate::error::{fail_on, reason};
 
 use crate::json;
 use crate::lists::joined;
@@ -87,8 +87,9 @@ fn describe(reassignment: &Reassignment) -> String {
 
 #[cfg(test)]
 mod tests {
+    use highwater_tool_basics::options;
+
     use super::*;
-    use crate::options;
 
     fn checked(line: &str) -> Result<Action, String> {
         let arguments = options::parse(&format!("--bootstrap-server h:1 {line}"));

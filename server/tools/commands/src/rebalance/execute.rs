@@ -7,6 +7,8 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 use highwater_cluster::lowered::settings_prefix;
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition, by_topic};
+use highwater_tool_basics::error::{Exit, in_full, warn, warn_and_fail};
+use highwater_tool_basics::signals::Signals;
 use highwater_wire::messages::DescribeLogDirsRequest;
 use highwater_wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use highwater_wire::strings::text;
@@ -17,10 +19,8 @@ use super::progress::Progress;
 use super::survey::{PER_REQUEST, Survey, UNKNOWN_TOPIC, replica_sizes};
 use super::throttles::Throttles;
 use super::{Move, RebalanceArguments};
-use crate::error::{Exit, in_full, warn, warn_and_fail};
 use crate::leader_election::elect_preferred;
 use crate::reassign::{Wanted, alter};
-use crate::signals::Signals;
 use crate::topics::list_reassignments;
 
 /// The first interval between polls of the running moves. It starts short, so that small partitions follow each other

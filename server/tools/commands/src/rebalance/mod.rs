@@ -18,12 +18,12 @@ use std::num::NonZeroUsize;
 use anyhow::Result;
 use clap::Args;
 use highwater_cluster_client::admin::TopicPartition;
+use highwater_tool_basics::cluster_options::ClusterOptions;
+use highwater_tool_basics::error::warn;
+use highwater_tool_basics::printable::Printable;
 
 use self::plan::FactorChange;
 use self::survey::Survey;
-use crate::cluster_options::ClusterOptions;
-use crate::error::warn;
-use crate::printable::Printable;
 
 /// Options of the tool.
 #[derive(Debug, Args)]
@@ -162,8 +162,9 @@ fn moves(survey: &Survey, targets: &[Vec<i32>]) -> Vec<Move> {
 
 #[cfg(test)]
 mod tests {
+    use highwater_tool_basics::options;
+
     use super::*;
-    use crate::options;
 
     fn parse(line: &str) -> Result<RebalanceArguments> {
         options::parse(&format!("--bootstrap-server h:1 {line}"))

@@ -15,10 +15,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, KafkaError, ResourceType};
+use highwater_tool_basics::error::warn;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
-use crate::error::warn;
 use crate::reassign::{FOLLOWER_RATE, LEADER_RATE};
 
 /// The sources of a setting that was made at run time.

@@ -20,6 +20,9 @@ use highwater_diagnosis::stored::Place;
 use highwater_diagnosis::text::{printable, quoted};
 use highwater_doctor::{PartitionReplicas, replicas};
 use highwater_host::clock;
+use highwater_tool_basics::connection::Connection;
+use highwater_tool_basics::error::fail_at_end;
+use highwater_tool_basics::printable::Printable;
 use serde::Serialize;
 use serde_json::json;
 use tokio::io::Interest;
@@ -27,9 +30,7 @@ use tokio::net::unix::pipe;
 
 use self::ask::{Answers, Asker, NoAnswer};
 use self::verify::verify;
-use crate::error::fail_at_end;
-use crate::printable::Printable;
-use crate::short_forms::{Connection, ShortCommand};
+use crate::short_forms::ShortCommand;
 
 const CLIENT_ID: &str = "highwater-replicas";
 const WATCH_PAUSE: Duration = Duration::from_secs(1);

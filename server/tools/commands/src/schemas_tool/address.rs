@@ -8,12 +8,11 @@ use clap::Args;
 use highwater_cluster_client::admin::{ClientProperties, Cluster, NodeInfo, ResourceType};
 use highwater_config::REGISTRY_LISTENERS;
 use highwater_subjects::files::Registry;
+use highwater_tool_basics::connection::{Connection, Target};
 use serde_json::Value;
 use tokio::time::timeout;
 
 use super::http::HttpRegistry;
-use crate::cluster_tool;
-use crate::short_forms::{Connection, Target};
 
 /// After this time without a broker's settings, the next broker is asked.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(15);
@@ -67,7 +66,7 @@ impl RegistryOptions {
         if let Some(failure) = failure {
             return Err(failure);
         }
-        let brokers = match Box::pin(cluster_tool::describe(&cluster, true)).await {
+        let brokers = match Box::pin(cluster.describe(true)).await {
             Err(error) if error.is_unsupported() => Vec::new(),
             described => described?.brokers,
         };

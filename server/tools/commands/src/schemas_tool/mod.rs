@@ -15,12 +15,12 @@ use highwater_subjects::files::{
     CallError, Options, Outcome, Registry, SchemaFiles, Stored, Verdict, escaped,
 };
 use highwater_subjects::{Code, Reference};
+use highwater_tool_basics::error::warn;
+use highwater_tool_basics::printable::{self, Printable};
 use serde::Deserialize;
 use serde_json::Value;
 
 use self::address::RegistryOptions;
-use crate::error::warn;
-use crate::printable::{self, Printable};
 use crate::short_forms::ShortCommand;
 use crate::table::Table;
 

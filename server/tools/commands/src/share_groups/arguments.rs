@@ -2,9 +2,9 @@
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
+use highwater_tool_basics::options::{Given, only_action};
 
 use crate::group_admin::{Action, GroupOptions};
-use crate::options::{Given, only_action};
 
 /// Options of the tool.
 #[derive(Debug, Args)]

@@ -10,11 +10,13 @@ use std::io::Write;
 use anyhow::{Result, bail};
 pub(crate) use arguments::ShareGroupsArguments;
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicPartition};
+use highwater_tool_basics::connection::Style;
+use highwater_tool_basics::error::warn;
+use highwater_tool_basics::printable::cell;
 use kafka_protocol::ResponseError;
 
 use self::requests::Progress;
 pub(crate) use self::requests::alter;
-use crate::error::warn;
 use crate::group_admin::position::{Position, whole_topics};
 use crate::group_admin::reset::Reset;
 use crate::group_admin::tables::assignment;
@@ -23,8 +25,6 @@ use crate::group_admin::{
     report_deletions, report_failure,
 };
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
-use crate::printable::cell;
-use crate::short_forms::Style;
 
 /// The name of this group type in messages.
 const KIND: &str = "share";

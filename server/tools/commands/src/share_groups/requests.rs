@@ -7,6 +7,7 @@ use highwater_cluster_client::admin::{
     Cluster, KafkaError, NodeInfo, TopicPartition, offset_parts, requests,
 };
 use highwater_cluster_client::outage;
+use highwater_tool_basics::error::warn_and_fail;
 use highwater_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use highwater_wire::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
@@ -17,7 +18,6 @@ use kafka_protocol::messages::delete_share_group_offsets_request::DeleteShareGro
 use kafka_protocol::messages::share_group_describe_response::DescribedGroup;
 use kafka_protocol::messages::{DeleteShareGroupOffsetsRequest, ShareGroupDescribeRequest};
 
-use crate::error::warn_and_fail;
 use crate::group_admin::{self, Offsets};
 
 /// A share group's progress in a partition. Unknown values are negative.

@@ -1,12 +1,17 @@
 //! The names, descriptions and examples of the short commands.
 
-use super::ShortForm;
-use crate::{console_consumer, console_producer, doctor, groups, replicas, schemas_tool, topics};
+use std::io::Write;
+
+use anyhow::Result;
+use highwater_record_tools::{Consume, Produce, RecordTool};
+
+use super::{ShortCommand, ShortForm};
+use crate::{doctor, groups, replicas, schemas_tool, topics};
 
 /// All short forms, in the order of `highwater --help`.
 /// A `const` would compile all commands again in each crate that names it.
 pub static SHORT_FORMS: &[ShortForm] = &[
-    ShortForm::of::<console_producer::short::Produce>(
+    ShortForm::of::<Produce>(
         "produce",
         "Write each line of standard input or of a file to a topic",
         &[
@@ -18,7 +23,7 @@ pub static SHORT_FORMS: &[ShortForm] = &[
             "highwater produce orders --json --file saved.jsonl",
         ],
     ),
-    ShortForm::of::<console_consumer::short::Consume>(
+    ShortForm::of::<Consume>(
         "consume",
         "Print the records of a topic, from its beginning",
         &[
@@ -131,3 +136,15 @@ pub static SHORT_FORMS: &[ShortForm] = &[
         &["highwater schemas delete orders-value 2"],
     ),
 ];
+
+impl ShortCommand for Produce {
+    async fn run(self, out: &mut dyn Write) -> Result<()> {
+        RecordTool::Produce(self).run(out).await
+    }
+}
+
+impl ShortCommand for Consume {
+    async fn run(self, out: &mut dyn Write) -> Result<()> {
+        RecordTool::Consume(self).run(out).await
+    }
+}

@@ -3,12 +3,8 @@
 //! Each is a struct of arguments that implements [`ShortCommand`], and a row of [`SHORT_FORMS`]. Unlike Kafka's tools,
 //! whose code they share, they say what they changed, and fail for a group that does not exist.
 
-mod arguments;
 mod changes;
-mod connection;
-mod destination;
 mod list;
-mod local_cluster;
 mod tools;
 
 use std::ffi::OsString;
@@ -18,13 +14,11 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
+use highwater_tool_basics::error::warn;
 
-pub(crate) use self::arguments::{Hidden, OptionalTopic, RequiredTopic};
 pub(crate) use self::changes::Changes;
-pub(crate) use self::connection::{Connection, Target};
 pub use self::list::SHORT_FORMS;
 pub use self::tools::{add_default_connection, with_optional_address};
-use crate::error::warn;
 use crate::tool::{run_on_stdout, take_hyphen_values};
 
 /// The arguments of a short command.
@@ -34,14 +28,6 @@ pub(crate) trait ShortCommand: Args + 'static {
 
     /// `out` is standard output, in which control characters are not yet escaped.
     async fn run(self, out: &mut dyn Write) -> Result<()>;
-}
-
-/// For whom shared code runs. Kafka's tools must keep Kafka's behaviour and output.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Style {
-    #[default]
-    Kafka,
-    Short,
 }
 
 /// The long name of an option that has no effect.

@@ -9,10 +9,9 @@ use std::path::PathBuf;
 use anyhow::{Result, ensure};
 use clap::{Arg, ArgMatches, Command};
 use highwater_cluster_client::admin::Endpoint;
+use highwater_tool_basics::connection::destination::{Addresses, CONFIG_VARIABLE, Named};
+use highwater_tool_basics::connection::{ADDRESS_HELP, Style, Target};
 
-use super::Style;
-use super::connection::{ADDRESS_HELP, Target};
-use super::destination::{Addresses, CONFIG_VARIABLE, Named};
 use crate::tool::is_tool;
 
 const SERVER: &str = "bootstrap_server";

@@ -2,9 +2,9 @@
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
+use highwater_tool_basics::options::{Given, only_action};
 
 use crate::group_admin::{Action, GroupOptions, RelativeReset, SCENARIOS};
-use crate::options::{Given, only_action};
 
 /// Options of the tool. The topic options have different names here, but keep the clap ids of the other group tools.
 #[derive(Debug, Args)]
@@ -150,8 +150,9 @@ impl StreamsGroupsArguments {
 
 #[cfg(test)]
 mod tests {
+    use highwater_tool_basics::options::parse;
+
     use super::*;
-    use crate::options::parse;
 
     #[test]
     fn the_options_for_topics_have_only_their_names_of_this_tool() {

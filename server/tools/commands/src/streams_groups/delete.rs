@@ -5,15 +5,15 @@ use std::io::Write;
 
 use anyhow::Result;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_tool_basics::error::fail_at_end;
+use highwater_tool_basics::printable::cell;
 use kafka_protocol::ResponseError;
 
 use super::arguments::StreamsGroupsArguments;
 use super::group::Group;
 use super::{KIND, internal_topics};
-use crate::error::fail_at_end;
 use crate::group_admin::{self, print_error, report_deletions, wrapped};
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order};
-use crate::printable::cell;
 use crate::topics::delete_named;
 
 /// Deletes the groups that are empty.

@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 use std::io::Write;
 
 use anyhow::Result;
+use highwater_tool_basics::printable::cell;
 
 use super::group::Group;
 use crate::group_admin::print_error;
-use crate::printable::cell;
 
 /// The changelog and repartition topics of the topology that are not input topics.
 fn declared(group: &Group) -> BTreeSet<&str> {

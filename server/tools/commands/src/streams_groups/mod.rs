@@ -14,16 +14,16 @@ use std::io::Write;
 use anyhow::Result;
 pub(crate) use arguments::StreamsGroupsArguments;
 use highwater_cluster_client::admin::{Cluster, EARLIEST, LATEST};
+use highwater_tool_basics::connection::Style;
+use highwater_tool_basics::error::fail_at_end;
+use highwater_tool_basics::printable::cell;
 
 use self::group::Group;
 use self::tables::Progress;
-use crate::error::fail_at_end;
 use crate::group_admin::position::{Position, whole_topics};
 use crate::group_admin::{
     self, Action, Failure, GroupOptions, committed, print_remark, report_failure, wrapped,
 };
-use crate::printable::cell;
-use crate::short_forms::Style;
 
 /// The name of this group type in messages.
 const KIND: &str = "streams";

@@ -5,6 +5,7 @@ use std::io::Write;
 
 use anyhow::{Result, bail, ensure};
 use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_tool_basics::printable::cell;
 use kafka_protocol::ResponseError;
 
 use super::arguments::StreamsGroupsArguments;
@@ -13,7 +14,6 @@ use super::{internal_topics, wanted};
 use crate::group_admin::reset::Reset;
 use crate::group_admin::tables::{Padding, new_offsets};
 use crate::group_admin::{Offsets, committed, print_error, wrapped};
-use crate::printable::cell;
 use crate::topics::delete_named;
 
 /// A group, or the answer that there is no Streams group of its name. Offsets can be set in both cases.

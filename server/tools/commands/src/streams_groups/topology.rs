@@ -5,13 +5,13 @@ use std::io::Write;
 
 use anyhow::{Result, bail};
 use highwater_cluster_client::admin::KafkaError;
+use highwater_tool_basics::printable::cell;
 use highwater_wire::messages::streams_group_describe_response::{
     DescribedGroup, TopologyDescription, TopologyDescriptionNode,
 };
 use kafka_protocol::protocol::StrBytes;
 
 use crate::group_admin::print_error;
-use crate::printable::cell;
 
 const NOT_REQUESTED: i8 = 0;
 const NOT_STORED: i8 = 1;

@@ -2,10 +2,9 @@
 
 use anyhow::{Result, ensure};
 use clap::Args;
-
-use crate::cluster_options::ClusterOptions;
-use crate::options::{Given, only_action};
-use crate::short_forms::Style;
+use highwater_tool_basics::cluster_options::ClusterOptions;
+use highwater_tool_basics::connection::Style;
+use highwater_tool_basics::options::{Given, only_action};
 
 /// Options of the tool.
 #[derive(Debug, Default, Args)]

@@ -7,11 +7,12 @@ use anyhow::Result;
 use highwater_cluster_client::admin::{
     Cluster, KafkaError, REQUEST_TIMEOUT_MS, TopicListing, requests,
 };
+use highwater_tool_basics::connection::Style;
 
 use super::arguments::TopicsArguments;
 use super::create::parse_assignment;
 use super::selection::to_change;
-use crate::short_forms::{Changes, Style};
+use crate::short_forms::Changes;
 
 /// Adds partitions to the topics.
 pub(super) async fn alter(

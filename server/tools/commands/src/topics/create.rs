@@ -6,14 +6,14 @@ use std::io::Write;
 use anyhow::{Context as _, Result, bail, ensure};
 use highwater_cluster_client::admin::requests::{self, NewTopic};
 use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS};
+use highwater_tool_basics::connection::Style;
+use highwater_tool_basics::error::warn;
 use indexmap::IndexMap;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::CreateTopicsRequest;
 
 use super::arguments::TopicsArguments;
-use crate::error::warn;
 use crate::lists::{java_int, joined};
-use crate::short_forms::Style;
 
 /// Creates the topic and prints a confirmation.
 pub(super) async fn create(

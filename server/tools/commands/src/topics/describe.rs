@@ -10,15 +10,15 @@ use highwater_cluster_client::admin::{
 };
 use highwater_cluster_client::outage;
 use highwater_storage::types::TopicId;
+use highwater_tool_basics::connection::Style;
+use highwater_tool_basics::error::warn;
 use uuid::Uuid;
 
 use super::arguments::TopicsArguments;
 use super::print::{Filter, TopicView, settings};
 use super::reassignments::{Reassignment, list_reassignments};
 use super::selection::existing;
-use crate::error::warn;
 use crate::java_order::hash_map_order;
-use crate::short_forms::Style;
 
 /// The default of `--partition-size-limit-per-response`.
 const PARTITIONS_PER_RESPONSE: i32 = 2000;

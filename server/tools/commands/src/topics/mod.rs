@@ -16,11 +16,11 @@ use anyhow::{Error, Result};
 pub(crate) use arguments::TopicsArguments;
 pub(crate) use change::delete_named;
 use highwater_cluster_client::admin::{Cluster, KafkaError};
+use highwater_tool_basics::error::{fail_on, reason, warn};
 pub(super) use reassignments::{Reassignment, list_reassignments};
 
 use self::arguments::{Action, check};
 use self::selection::chosen;
-use crate::error::{fail_on, reason, warn};
 
 pub(super) async fn run(arguments: TopicsArguments, out: &mut dyn Write) -> Result<()> {
     let action = check(&arguments)?;
@@ -80,8 +80,9 @@ async fn list(arguments: &TopicsArguments, cluster: &Cluster, out: &mut dyn Writ
 
 #[cfg(test)]
 mod tests {
+    use highwater_tool_basics::options;
+
     use super::*;
-    use crate::options;
 
     pub(super) fn parse(line: &str) -> TopicsArguments {
         options::parse(&format!("--bootstrap-server h:1 {line}")).expect("parses")

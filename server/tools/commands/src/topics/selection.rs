@@ -4,11 +4,11 @@ use anyhow::{Result, bail};
 use highwater_cluster::topic_name::is_internal;
 use highwater_cluster_client::admin::{Cluster, TopicListing};
 use highwater_subjects::TOPIC as SCHEMAS_TOPIC;
+use highwater_tool_basics::connection::Style;
+use highwater_tool_basics::error::{fail_at_end, warn};
+use highwater_tool_basics::patterns::TopicPattern;
 
 use super::arguments::TopicsArguments;
-use crate::error::{fail_at_end, warn};
-use crate::patterns::TopicPattern;
-use crate::short_forms::Style;
 
 /// The topics that `--topic` and `--exclude-internal` select, by name.
 pub(super) async fn chosen(

@@ -5,11 +5,13 @@ use std::io::Write;
 use anyhow::{Result, bail};
 use clap::Args;
 use highwater_diagnosis::text::shell_word;
+use highwater_tool_basics::arguments::{OptionalTopic, RequiredTopic};
+use highwater_tool_basics::connection::{Connection, Style};
+use highwater_tool_basics::printable::Printable;
 
 use super::arguments::{Action, TopicsArguments};
 use super::carry_out;
-use crate::printable::Printable;
-use crate::short_forms::{Connection, OptionalTopic, RequiredTopic, ShortCommand, Style, Unused};
+use crate::short_forms::{ShortCommand, Unused};
 
 const DELETE_CONFIG: Unused = Unused::WithValue("delete-config");
 const UNUSED: &[Unused] = &[

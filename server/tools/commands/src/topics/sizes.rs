@@ -8,10 +8,10 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use futures_util::future::join_all;
 use highwater_cluster_client::admin::{Cluster, KafkaError, TopicListing, replicas_in};
+use highwater_tool_basics::error::warn_and_fail;
 use kafka_protocol::ResponseError;
 use tokio::time::timeout;
 
-use crate::error::warn_and_fail;
 use crate::table::{Table, size};
 
 /// A broker that has just died is still listed, and would be asked again for a minute.

@@ -7,11 +7,11 @@ use clap::Args;
 use highwater_cluster::topic_name::TRANSACTION_STATE_TOPIC;
 use highwater_cluster_client::admin::{Cluster, KafkaError, REQUEST_TIMEOUT_MS};
 use highwater_host::clock::now_ms;
+use highwater_tool_basics::error::warn_and_fail;
 use kafka_protocol::messages::ListTransactionsRequest;
 use kafka_protocol::protocol::StrBytes;
 
 use super::failure::failed_to;
-use crate::error::warn_and_fail;
 use crate::java_order::{DEFAULT_CAPACITY, hash_map_order_by, partition_hash};
 use crate::lists::joined;
 use crate::table::Table;

@@ -9,8 +9,7 @@ use std::io::Write;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
-
-use crate::cluster_options::ClusterOptions;
+use highwater_tool_basics::cluster_options::ClusterOptions;
 
 /// Options of the tool.
 #[derive(Debug, Args)]

@@ -194,7 +194,14 @@ impl ClusterOptions {
     #[must_use]
     pub fn with_memory_mib(self, node: i32, mib: usize) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let limit_mib = 3 * mib + 288 + 4 * cores.min(64);
+        let stacks_mib = |limit_mib: usize| {
+            let threads = (limit_mib / 32).clamp(8, 64);
+            96 + 6 * threads.min(32) + 4 * threads.min(cores)
+        };
+        let mut limit_mib = 3 * mib;
+        while limit_mib < 3 * mib + stacks_mib(limit_mib) {
+            limit_mib += 1;
+        }
         self.started_after(node, &format!("ulimit -d {}", limit_mib * 1024))
     }
 

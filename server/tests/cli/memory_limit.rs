@@ -59,6 +59,7 @@ fn a_node_counts_its_stacks_against_ulimit_d_and_names_the_least_that_will_do() 
     let refusal = stderr(&refused);
     let (_, advice) = refusal.split_once("needs at least ").expect(&refusal);
     let (least, _) = advice.split_once(" KiB").expect(&refusal);
+    assert!(least.parse::<u32>().unwrap() < 300_000, "{refusal}");
 
     let _node = Running::start(start_under(least));
     let metrics = test_kit::http::get(http, "/metrics").expect("served").body;

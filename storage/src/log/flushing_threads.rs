@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use highwater_host::system::Threads;
 use parking_lot::Mutex;
 
 use super::Log;
 
 /// A log with new records takes several fsyncs to flush, and a disk serves many of them at once.
-const MAX_FLUSHING_THREADS: usize = 32;
 const UNFLUSHED_LOGS_PER_THREAD: usize = 8;
 
 /// Runs `work` for each of `logs`, on more threads the more of them have to wait for the disk. A log has to if its
@@ -22,7 +22,7 @@ pub(crate) fn on_flushing_threads(
     let unflushed = logs
         .iter()
         .filter(|log| log.recovery_point() < flush_offset(log));
-    let threads = (unflushed.count() / UNFLUSHED_LOGS_PER_THREAD).min(MAX_FLUSHING_THREADS);
+    let threads = (unflushed.count() / UNFLUSHED_LOGS_PER_THREAD).min(Threads::allowed().per_pool);
     std::thread::scope(|scope| {
         for _ in 1..threads {
             let work = highwater_host::inherit(work);

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use highwater_host::system::{MAX_BLOCKING_THREADS, STACK_BYTES, check_data_limit};
+use highwater_host::system::{STACK_BYTES, Threads, check_data_limit};
 use tokio::runtime::{Builder, Runtime};
 
 /// Builds a node's runtime, whose threads inherit the host of the calling thread.
@@ -11,7 +11,7 @@ pub fn build(workers: usize, thread_name: &str) -> io::Result<Runtime> {
     highwater_host::task::build_runtime(
         Builder::new_multi_thread()
             .worker_threads(workers)
-            .max_blocking_threads(MAX_BLOCKING_THREADS)
+            .max_blocking_threads(Threads::allowed().per_pool)
             .thread_name(thread_name)
             .thread_stack_size(STACK_BYTES),
     )

@@ -17,13 +17,17 @@ const MEMORY_BYTES_PER_MAP: u64 = 128 << 10;
 
 /// More workers than this gain nothing.
 const MAX_WORKERS: usize = 64;
-/// A runtime's threads for work that blocks: cold reads, forced writes, loading. They end when they are idle.
-pub const MAX_BLOCKING_THREADS: usize = 32;
+const MAX_POOL_THREADS: usize = 32;
+/// A pool has a thread for so many bytes of `RLIMIT_DATA`, so that the stacks leave room for the heap.
+const DATA_BYTES_PER_THREAD: u64 = 32 << 20;
+const MIN_POOL_THREADS: usize = 8;
 /// For each thread of a runtime. Room for the deepest decoder and the deepest schema; only what is touched takes memory.
 pub const STACK_BYTES: usize = 4 << 20;
-/// The stacks of a node's other threads: 32 that flush and a dozen more at 2 MiB each, 4 of the allocator at 8 MiB, and
-/// the 40 MiB that the C library keeps of threads that have ended.
-const OTHER_STACKS_BYTES: usize = 160 << 20;
+/// Rust's default.
+const FLUSHING_STACK_BYTES: usize = 2 << 20;
+/// The stacks outside the pools: a dozen at 2 MiB each, 4 of the allocator at 8 MiB, and the 40 MiB that the C library
+/// keeps of threads that have ended.
+const OTHER_STACKS_BYTES: usize = 96 << 20;
 /// A node needs at least so much memory.
 const MIN_MEMORY_BYTES: u64 = 32 << 20;
 /// `RLIMIT_DATA` also counts space that was never touched, and what the allocator has freed but keeps mapped.
@@ -43,23 +47,60 @@ pub(crate) fn memory_limit() -> Option<u64> {
             .or_else(|| cgroup::memory_limit(Limit::High)),
         cgroup::memory_limit(Limit::Max),
         // Only a tool runs with less than the minimum, and it has few threads.
-        (getrlimit(Resource::Data).current).map(|bytes| {
-            (bytes.saturating_sub(all_stacks_bytes()) / MAPPED_PER_USED).max(MIN_MEMORY_BYTES)
-        }),
+        data_limit().map(|bytes| memory_within(bytes, cores()).max(MIN_MEMORY_BYTES)),
         memory::physical_bytes(),
     ];
     limits.into_iter().flatten().min()
 }
 
-/// How many workers a node's runtime has: one for each core.
-pub fn workers() -> usize {
-    let cores = thread::available_parallelism().map_or(1, NonZero::get);
-    cores.min(MAX_WORKERS)
+/// How many threads a node's pools may have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Threads {
+    /// The workers of its runtime: one for each core.
+    pub workers: usize,
+    /// The threads for work that blocks, and those that flush logs side by side, each. They end when they are idle.
+    pub per_pool: usize,
 }
 
-/// The stacks of a node that has started all its threads. `RLIMIT_DATA` counts each whole, however little is touched.
-fn all_stacks_bytes() -> u64 {
-    ((workers() + MAX_BLOCKING_THREADS) * STACK_BYTES + OTHER_STACKS_BYTES) as u64
+impl Threads {
+    /// Those that this process can afford.
+    pub fn allowed() -> Self {
+        static ALLOWED: LazyLock<Threads> =
+            LazyLock::new(|| Threads::within(data_limit().unwrap_or(u64::MAX), cores()));
+        *ALLOWED
+    }
+
+    fn within(data_bytes: u64, cores: usize) -> Self {
+        let most = (data_bytes / DATA_BYTES_PER_THREAD).min(MAX_WORKERS as u64) as usize;
+        let most = most.max(MIN_POOL_THREADS);
+        Self {
+            workers: cores.min(most),
+            per_pool: most.min(MAX_POOL_THREADS),
+        }
+    }
+
+    /// The stacks of a node that has started all its threads. `RLIMIT_DATA` counts each whole, however little is touched.
+    fn stacks_bytes(self) -> u64 {
+        let of_runtime = (self.workers + self.per_pool) * STACK_BYTES;
+        (of_runtime + self.per_pool * FLUSHING_STACK_BYTES + OTHER_STACKS_BYTES) as u64
+    }
+}
+
+fn cores() -> usize {
+    thread::available_parallelism().map_or(1, NonZero::get)
+}
+
+fn data_limit() -> Option<u64> {
+    getrlimit(Resource::Data).current
+}
+
+/// The memory that an `RLIMIT_DATA` of `data_bytes` leaves a node.
+fn memory_within(data_bytes: u64, cores: usize) -> u64 {
+    data_bytes.saturating_sub(Threads::within(data_bytes, cores).stacks_bytes()) / MAPPED_PER_USED
+}
+
+fn least_data_limit(cores: usize) -> u64 {
+    Threads::within(0, cores).stacks_bytes() + MAPPED_PER_USED * MIN_MEMORY_BYTES
 }
 
 /// Checks that `RLIMIT_DATA` has room for a node, which would otherwise abort at some allocation.
@@ -67,8 +108,8 @@ fn all_stacks_bytes() -> u64 {
 /// # Errors
 /// A message that names the limit that would do.
 pub fn check_data_limit() -> io::Result<()> {
-    let needed = || all_stacks_bytes() + MAPPED_PER_USED * MIN_MEMORY_BYTES;
-    match getrlimit(Resource::Data).current {
+    let needed = || least_data_limit(cores());
+    match data_limit() {
         Some(bytes) if bytes < needed() => Err(io::Error::other(format!(
             "`ulimit -d` is {} KiB, and a node needs at least {} KiB, since that limit also counts the stacks of its \
              threads. Raise it, and limit the memory with process.memory.max.bytes",
@@ -94,4 +135,29 @@ pub fn mapped_files_limit() -> usize {
         affordable.min(count.unwrap_or(DEFAULT_MAX_MAPS) / 2)
     });
     (descriptor_limit() / 2).min(*MAPS as usize)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_limit_from_the_least_on_leaves_the_least_memory() {
+        for cores in 1..=128 {
+            let least = least_data_limit(cores);
+            assert!(least <= 272 << 20);
+            assert!(memory_within(least - 1, cores) < MIN_MEMORY_BYTES);
+            for bytes in (least..4 << 30).step_by(1 << 20) {
+                assert!(memory_within(bytes, cores) >= MIN_MEMORY_BYTES);
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_small_limit_takes_threads_from_the_pools() {
+        let threads = |workers, per_pool| Threads { workers, per_pool };
+        assert_eq!(Threads::within(u64::MAX, 128), threads(64, 32));
+        assert_eq!(Threads::within(1 << 30, 4), threads(4, 32));
+        assert_eq!(Threads::within(512 << 20, 128), threads(16, 16));
+    }
 }

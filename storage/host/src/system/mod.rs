@@ -21,8 +21,7 @@ pub(crate) use direct::read_direct;
 pub(crate) use files::{reserve, sync};
 pub(crate) use limits::memory_limit;
 pub use limits::{
-    GIVEN_MEMORY, MAX_BLOCKING_THREADS, STACK_BYTES, check_data_limit, descriptor_limit,
-    mapped_files_limit, workers,
+    GIVEN_MEMORY, STACK_BYTES, Threads, check_data_limit, descriptor_limit, mapped_files_limit,
 };
 pub use lock::{try_lock, unlock};
 pub use memory::file_in_memory;

@@ -99,12 +99,16 @@ pub fn notes() -> ConfigResource {
 }
 
 /// The keys and values that only the registration of broker `id` has, because its controller writes no notes.
-pub fn unnoted(image: &ClusterImage, id: BrokerId) -> impl Iterator<Item = (&str, &str)> {
+pub fn unnoted(image: &ClusterImage, id: BrokerId) -> Vec<(String, String)> {
     let noted = kept(image, id);
     let features = image.broker(id).into_iter().flat_map(|it| &it.features);
-    features
-        .filter_map(|it| it.name.strip_prefix(KEEPS_FEATURE)?.split_once('='))
-        .filter(move |(key, value)| noted.get(key) != Some(value))
+    let settings = features.filter_map(|feature| match Statement::of_feature(feature)? {
+        Statement::Keeps { key, value } => Some((key, value?)),
+        _ => None,
+    });
+    settings
+        .filter(|(key, value)| noted.get(&**key) != Some(&&**value))
+        .collect()
 }
 
 /// The keys and values that are noted for broker `id`.

@@ -167,9 +167,9 @@ fn a_controller_takes_up_what_its_predecessor_has_ignored() {
     let noted_before = started(&with_minimum("1"), 1, &[keeps(Some("2592000000"))]);
     let image = apply(&noted_before, &[ignored.into()]);
     let in_force = unnoted(&image, BrokerId(1));
-    assert_eq!(Vec::from_iter(in_force), [(RETENTION, "-1")]);
+    assert_eq!(in_force, [(RETENTION.into(), "-1".into())]);
     let image = apply(&image, &on_activation(&image, None));
-    assert_eq!(unnoted(&image, BrokerId(1)).count(), 0);
+    assert_eq!(unnoted(&image, BrokerId(1)), []);
     assert_eq!(
         (remembered(&image), min_isr(&image)),
         (vec![(1, "-1")], "2")

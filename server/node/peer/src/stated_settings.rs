@@ -1,13 +1,11 @@
 //! The settings of a broker that it [states](highwater_replication::cluster::statements) in its registration.
 
 use highwater_config::DynamicConfig;
-use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::records::FeatureRange;
-use highwater_replication::cluster::statements::{Statement, unnoted};
+use highwater_replication::cluster::statements::Statement;
 use highwater_replication::cluster::topic_name::{
     SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
 };
-use highwater_storage::BrokerId;
 
 /// Each key that sets a minimum ISR, with its topic.
 const MINIMUMS: [(&str, &str); 3] = [
@@ -19,15 +17,11 @@ const MINIMUMS: [(&str, &str); 3] = [
     ),
 ];
 
-/// The features that stand for what this start has written down, and for what the `stored` metadata would forget with
-/// the last registration of broker `id`.
-pub fn stated_features(
-    config: &DynamicConfig,
-    stored: &ClusterImage,
-    id: BrokerId,
-) -> Vec<FeatureRange> {
+/// The features that stand for what this start has written down, and for the `unnoted` settings, which the metadata
+/// would forget with the broker's last registration.
+pub fn stated_features(config: &DynamicConfig, unnoted: &[(String, String)]) -> Vec<FeatureRange> {
     let mut kept = config.written_data_settings();
-    for (key, value) in unnoted(stored, id) {
+    for (key, value) in unnoted {
         if !kept.iter().any(|(written, _)| *written == key) {
             kept.push((key, Some(value.to_owned())));
         }

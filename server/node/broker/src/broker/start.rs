@@ -82,6 +82,7 @@ impl RunningBroker {
         let image = Arc::clone(replica.image());
         let stored_settings = StoredSettings::new(&config, &image, id);
         let current = stored_settings.apply(&image);
+        let stated = stated_features(&config, &stored_settings.unnoted);
         if current.quorum.roles.broker {
             // Before a registration changes the cluster. The metadata on the disk may be out of date, so also after it.
             check_dead_keys(&config).map_err(|error| not_started(&logs, error))?;
@@ -166,7 +167,6 @@ impl RunningBroker {
                 running.broker.replicas.logs(),
             );
             registration.request.features.extend(jaas_users);
-            let stated = stated_features(&running.broker.config, &image, id);
             registration.request.features.extend(stated);
             let failed = running.metadata.until_failed();
             let entering = async {

@@ -213,17 +213,15 @@ pub(super) struct StoredSettings {
     id: BrokerId,
     /// What only the last registration before this start has. It holds for the whole run, because the broker may meet its
     /// own unregistration while it catches up.
-    unnoted: Vec<(String, String)>,
+    pub(super) unnoted: Vec<(String, String)>,
 }
 
 impl StoredSettings {
     pub(super) fn new(config: &Arc<DynamicConfig>, on_disk: &ClusterImage, id: BrokerId) -> Self {
-        let unnoted = statements::unnoted(on_disk, id);
-        let unnoted = unnoted.map(|(key, value)| (key.to_owned(), value.to_owned()));
         Self {
             config: Arc::clone(config),
             id,
-            unnoted: unnoted.collect(),
+            unnoted: statements::unnoted(on_disk, id),
         }
     }
 

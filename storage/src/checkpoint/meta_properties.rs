@@ -210,6 +210,8 @@ mod tests {
         for bit in 0..8 * sound.len() {
             let mut bytes = sound.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
+            // ext4 would flush a file that is truncated and written again.
+            std::fs::remove_file(dir.path().join(META_PROPERTIES)).expect("removed");
             std::fs::write(dir.path().join(META_PROPERTIES), bytes).expect("written");
             match MetaProperties::read(dir.path()) {
                 Ok(found) => assert_eq!(found.expect("there").cluster_id, ID, "bit {bit}"),

@@ -15,7 +15,7 @@ use compat_tests::golden::{Answers, Golden};
 use compat_tests::process::poll;
 use compat_tests::raw::GroupScript;
 
-use crate::consumer_protocol::{FAILED, differences};
+use crate::consumer_protocol::{FAILED, report};
 
 /// The transcript of each group of these scripts, on one broker.
 pub(crate) fn answers(
@@ -100,8 +100,7 @@ pub(crate) fn compare(of: &str, golden: &str, options: &BrokerOptions, scripts: 
     let ours = answers(BrokerKind::Highwater, of, options, scripts);
     assert!(ours.keys().eq(theirs.keys()), "new groups must be recorded");
     let both = ours.iter().zip(theirs.values());
-    let found = Vec::from_iter(both.filter(|((_, ours), theirs)| ours != theirs).map(
-        |((group, ours), theirs)| format!("## {group}\n{}", differences(ours, theirs).join("\n")),
-    ));
+    let found =
+        Vec::from_iter(both.filter_map(|((group, ours), theirs)| report(group, ours, theirs)));
     assert!(found.is_empty(), "{}", found.join("\n\n"));
 }

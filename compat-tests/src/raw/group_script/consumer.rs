@@ -164,6 +164,10 @@ impl GroupScript {
                 .iter()
                 .find(|group| group.group_state.as_str() == "Stable")
             {
+                // As clients do with what they have gained last.
+                for name in &names {
+                    self.ask(&format!("{name} ack => ok id="))?;
+                }
                 let sizes = self.sizes(step.flag("named"));
                 let (epoch, moved) = (group.group_epoch, self.count_moves());
                 return Ok(format!("epoch={epoch} sizes={sizes} given-up={moved}"));

@@ -28,8 +28,10 @@ macro_rules! with_each_client {
 
 mod copier;
 mod intervals;
+mod lost_answers;
 mod membership;
 mod migration;
+mod proxy;
 
 use compat_tests::broker::{Broker, BrokerOptions};
 use compat_tests::clients::Client;

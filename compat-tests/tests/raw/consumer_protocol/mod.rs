@@ -39,8 +39,15 @@ fn answers(kind: BrokerKind, options: &BrokerOptions, scripts: &[&str]) -> Answe
 
 pub(crate) const FAILED: &str = "The step failed.";
 
+/// How the two transcripts of a group differ, if they do.
+pub(crate) fn report(group: &str, ours: &str, theirs: &str) -> Option<String> {
+    let differences = differences(ours, theirs);
+    (!differences.is_empty() || ours.ends_with(FAILED))
+        .then(|| format!("## {group}\n{}", differences.join("\n")))
+}
+
 /// Each step that is answered differently, with both answers.
-pub(crate) fn differences(ours: &str, theirs: &str) -> Vec<String> {
+fn differences(ours: &str, theirs: &str) -> Vec<String> {
     let steps = |transcript: &str| {
         let joined = transcript.replace("\n ", "\r ");
         Vec::from_iter(joined.lines().map(|step| step.replace('\r', "\n")))
@@ -50,8 +57,28 @@ pub(crate) fn differences(ours: &str, theirs: &str) -> Vec<String> {
     let last = ours.iter().position(|step| step == FAILED);
     (0..last.unwrap_or(ours.len().max(theirs.len())))
         .filter(|step| ours.get(*step) != theirs.get(*step))
+        .filter(|step| !repeats_assignment(&ours, *step, &at(&theirs, *step)))
         .map(|step| format!("ours   {}\ntheirs {}", at(&ours, step), at(&theirs, step)))
         .collect()
+}
+
+/// Whether our `step` differs from `theirs` only in that it tells a member its last assignment again. Apache Kafka tells
+/// it once, even if that answer may have been lost.
+fn repeats_assignment(ours: &[String], step: usize, theirs: &str) -> bool {
+    fn told(step: &str) -> Option<(&str, &str)> {
+        let (member, _) = step.split_once("ok id=")?.1.split_once(' ')?;
+        let (_, assigned) = step.rsplit_once(" assigned=")?;
+        (assigned != "null").then_some((member, assigned))
+    }
+    let Some((member, assigned)) = ours.get(step).and_then(|it| told(it)) else {
+        return false;
+    };
+    let mut earlier = ours[..step]
+        .iter()
+        .filter_map(|it| told(it))
+        .filter(|(other, _)| *other == member);
+    earlier.next_back() == Some((member, assigned))
+        && ours[step].strip_suffix(assigned) == theirs.strip_suffix("null")
 }
 
 fn compare(golden: &str, options: &BrokerOptions, scripts: &[&str]) {
@@ -69,15 +96,9 @@ fn compare(golden: &str, options: &BrokerOptions, scripts: &[&str]) {
     }
     let ours = answers(BrokerKind::Highwater, options, scripts);
     assert!(ours.keys().eq(theirs.keys()), "new groups must be recorded");
-    let mut found = Vec::new();
-    for ((group, ours), theirs) in ours.iter().zip(theirs.values()) {
-        if ours != theirs {
-            found.push(format!(
-                "## {group}\n{}",
-                differences(ours, theirs).join("\n")
-            ));
-        }
-    }
+    let both = ours.iter().zip(theirs.values());
+    let found =
+        Vec::from_iter(both.filter_map(|((group, ours), theirs)| report(group, ours, theirs)));
     assert!(found.is_empty(), "{}", found.join("\n\n"));
 }
 

@@ -74,12 +74,17 @@ impl Change<'_> {
         self.keep_alive_after(&member_id, timing.session_timeout_ms, progress);
 
         let current = self.group.stored.current(&member_id);
-        let tells_assignment = request.is_full() || progress.has_new_partitions;
+        let has_listed = owned.is_some_and(|owned| owned.iter().eq(current.assigned.keys()));
+        let is_owed = self.shard.sessions.owes_assignment(
+            &(self.id.clone(), member_id.clone()),
+            request.epoch,
+            progress.has_new_partitions,
+            has_listed,
+        );
+        let tells_assignment = request.is_full() || is_owed;
         // A member acknowledges new partitions immediately, so it gets the full interval. A heartbeat sent before that
         // acknowledgement could omit the new partitions, and so release them while the member is taking them over.
-        let is_taking_up = tells_assignment
-            && !current.assigned.is_empty()
-            && owned.is_none_or(|owned| !owned.iter().eq(current.assigned.keys()));
+        let is_taking_up = tells_assignment && !current.assigned.is_empty() && !has_listed;
         Ok(HeartbeatReply {
             epoch: current.epoch,
             heartbeat_interval_ms: if is_taking_up {

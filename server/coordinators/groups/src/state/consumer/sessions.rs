@@ -21,6 +21,8 @@ pub(super) struct Deadlines {
     /// When the timer fires: at or before both deadlines. A heartbeat only moves the deadlines, and the timer is set
     /// anew when it fires.
     pub(super) timer_ms: Option<i64>,
+    /// The epoch of the heartbeat whose answer had an assignment that the member may have missed.
+    pub(super) told_in_epoch: Option<i32>,
 }
 
 impl Deadlines {
@@ -61,6 +63,24 @@ impl Sessions {
         key: &(GroupId, MemberId),
     ) -> Option<(i64, Option<i64>)> {
         (self.0.get(key)).map(|deadlines| (deadlines.session_ms, deadlines.rebalance_ms))
+    }
+
+    /// Whether the answer to a heartbeat of `epoch` has to tell the member's assignment: if that `is_new`, and then until
+    /// the member `has_listed` it or comes with the epoch that was told with it. After a time-out, librdkafka repeats a
+    /// heartbeat as it was, and would otherwise never learn what the lost answer said.
+    pub(super) fn owes_assignment(
+        &mut self,
+        key: &(GroupId, MemberId),
+        epoch: i32,
+        is_new: bool,
+        has_listed: bool,
+    ) -> bool {
+        let Some(session) = self.0.get_mut(key) else {
+            return is_new;
+        };
+        let is_owed = is_new || (session.told_in_epoch == Some(epoch) && !has_listed);
+        session.told_in_epoch = is_owed.then_some(epoch);
+        is_owed
     }
 
     /// Forgets a member that is in no group any more.

@@ -43,6 +43,7 @@ impl Change<'_> {
             session_ms: now_ms,
             rebalance_ms: None,
             timer_ms: None,
+            told_in_epoch: None,
         });
         deadlines.session_ms = now_ms + i64::from(session_timeout_ms);
         deadlines.rebalance_ms = rebalance(deadlines.rebalance_ms, now_ms);

@@ -81,12 +81,13 @@ impl Change<'_> {
         let is_new_subscription = self.subscribe(member_id, subscription);
         let timing = self.timing();
         let assignment_due_in_ms = self.update_target(&timing);
+        let has_missed_answer = request.epoch != self.group.stored.current(member_id).epoch;
         let has_new_partitions = self.take_target(member_id, is_new_subscription);
         self.keep_alive(member_id, timing.session_timeout_ms, |_, _| None);
 
         let current = self.group.stored.current(member_id);
-        // A client names its topics when it joins, and when it may have missed an answer.
-        let tells_assignment = request.topics.is_some() || has_new_partitions;
+        // A client names its topics when it joins and when it has lost its coordinator, but not always after a time-out.
+        let tells_assignment = request.topics.is_some() || has_new_partitions || has_missed_answer;
         Ok(HeartbeatReply {
             member_id: member_id.clone(),
             epoch: current.epoch,

@@ -45,9 +45,10 @@ async fn a_heartbeat_is_checked_by_itself() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_previous_epoch_passes() {
+async fn the_previous_epoch_passes_and_is_told_the_assignment() {
     let world = World::with_member().await;
-    assert_eq!(world.told(beat("a", 2)).await, Ok((3, None)));
+    assert_eq!(world.told(beat("a", 2)).await, Ok((3, Some(vec![0, 1]))));
+    assert_eq!(world.told(beat("a", 3)).await, Ok((3, None)));
     assert_eq!(world.told(beat("a", 1)).await, Err(FencedMemberEpoch));
     assert_eq!(world.told(beat("a", 4)).await, Err(FencedMemberEpoch));
     assert_eq!(world.told(beat("z", 3)).await, Err(UnknownMemberId));

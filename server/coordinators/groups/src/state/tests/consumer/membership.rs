@@ -18,13 +18,35 @@ fn a_partition_changes_hands_only_after_its_owner_has_given_it_up() {
     assert_eq!(h.told(joining("b")), Ok((3, Some(vec![]))));
     assert_eq!(h.told(beat("a", 2)), Ok((2, Some(vec![0]))));
     for still_owning in [beat("a", 2), owning("a", 2, &[0, 1])] {
-        assert_eq!(h.told(still_owning), Ok((2, None)));
+        assert_eq!(h.told(still_owning), Ok((2, Some(vec![0]))));
         assert_eq!(h.told(beat("b", 3)), Ok((3, None)));
     }
     assert_eq!(h.described().state, ConsumerGroupState::Reconciling);
     assert_eq!(h.told(owning("a", 2, &[0])), Ok((3, None)));
     assert_eq!(h.told(beat("b", 3)), Ok((3, Some(vec![1]))));
     assert_eq!(h.described().state, ConsumerGroupState::Stable);
+}
+
+#[test]
+fn an_assignment_is_repeated_until_the_member_shows_that_it_has_arrived() {
+    let mut h = Harness::with_topic(2);
+    h.told(joining("a")).unwrap();
+    h.told(joining("b")).unwrap();
+    h.told(beat("a", 2)).unwrap();
+    h.told(owning("a", 2, &[0])).unwrap();
+    // "b" gains a partition within its epoch.
+    for _ in 0..3 {
+        assert_eq!(h.told(beat("b", 3)), Ok((3, Some(vec![1]))));
+    }
+    assert_eq!(h.told(owning("b", 3, &[1])), Ok((3, None)));
+    assert_eq!(h.told(beat("b", 3)), Ok((3, None)));
+
+    // "a" gains one with a new epoch.
+    h.told(beat("b", -1)).unwrap();
+    for _ in 0..3 {
+        assert_eq!(h.told(owning("a", 3, &[0])), Ok((4, Some(vec![0, 1]))));
+    }
+    assert_eq!(h.told(beat("a", 4)), Ok((4, None)));
 }
 
 #[test]
@@ -68,7 +90,7 @@ fn a_member_that_never_revokes_is_removed_after_its_rebalance_timeout() {
     h.told(joining("b")).unwrap();
     h.told(beat("a", 2)).unwrap();
     h.advance(i64::from(REBALANCE_MS) - 1);
-    assert_eq!(h.told(owning("a", 2, &[0, 1])), Ok((2, None)));
+    assert_eq!(h.told(owning("a", 2, &[0, 1])), Ok((2, Some(vec![0]))));
     h.advance(1);
     assert_eq!(h.told(beat("a", 2)), Err(UnknownMemberId));
     assert_eq!(h.told(beat("b", 3)), Ok((4, Some(vec![0, 1]))));

@@ -91,7 +91,7 @@ fn a_refused_downgrade_leaves_the_consumer_group_as_it_was() {
     let mut h = mixed_group();
     h.append_error = Some(CoordinatorNotAvailable);
     assert_eq!(h.told(beat("n", -1)), Err(CoordinatorNotAvailable));
-    assert_eq!(h.told(beat("n", 2)), Ok((2, None)));
+    assert_eq!(h.told(beat("n", 2)), Ok((2, Some(vec![1]))));
     assert_eq!(h.heartbeat("g", "c", 2), Ok(()));
     assert!(h.shard.group("g").is_none());
 }

@@ -60,10 +60,7 @@ impl LogFilter {
 
 impl<S: Subscriber> Layer<S> for LogFilter {
     fn register_callsite(&self, line: &'static Metadata<'static>) -> Interest {
-        // The lines of the `log` crate share one callsite, whose target names no module.
-        if line.module_path().is_some() {
-            self.levels.write().add(line.target());
-        }
+        self.levels.write().add(line.target());
         match self.is_enabled(line) {
             Some(true) => Interest::always(),
             Some(false) => Interest::never(),

@@ -25,6 +25,11 @@ pub fn read_metadata_record(bytes: &[u8]) -> Result<Json> {
 /// What to print in place of `bytes` if they are a record of the metadata log with a secret. A copy of that log can have
 /// any topic name, so the bytes decide and not the name.
 pub fn secret_metadata_record(bytes: &[u8]) -> Option<Json> {
+    // Most values are no such record, and an error may cost a backtrace.
+    let frame_version = Reader::strict(bytes).unsigned_varint().ok()?;
+    if i64::from(frame_version) != i64::from(FRAME_VERSION) {
+        return None;
+    }
     let (record, has_secret) = read(bytes).ok()?;
     has_secret.then_some(record)
 }

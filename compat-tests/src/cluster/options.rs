@@ -195,7 +195,7 @@ impl ClusterOptions {
     pub fn with_memory_mib(self, node: i32, mib: usize) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let stacks_mib = |limit_mib: usize| {
-            let threads = (limit_mib / 32).clamp(8, 64);
+            let threads = (limit_mib / 32).clamp(12, 64);
             96 + 6 * threads.min(32) + 4 * threads.min(cores)
         };
         let mut limit_mib = 3 * mib;

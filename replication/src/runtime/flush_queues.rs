@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
+use highwater_host::system::Threads;
 use highwater_host::task;
 use highwater_storage::StorageError;
 use parking_lot::Mutex;
@@ -57,7 +58,7 @@ impl FlushQueues {
         let threads: usize = queues.values().map(|queue| queue.threads).sum();
         let queue = queues.entry(log_dir.clone()).or_default();
         queue.waiting.push_back(partition);
-        if queue.threads == 0 || threads < MAX_THREADS {
+        if queue.threads == 0 || threads < Threads::share(MAX_THREADS) {
             queue.threads += 1;
             drop(queues);
             let this = Arc::clone(self);

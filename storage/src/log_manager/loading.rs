@@ -47,6 +47,7 @@ impl LogManager {
         let threads = (self.settings.load().recovery_threads_per_dir.max(1)
             * self.data_dirs().len())
         .min(found.len())
+        .min(highwater_host::system::Threads::allowed().most)
         .max(1);
         let next = AtomicUsize::new(0);
         let work = || {

@@ -9,7 +9,7 @@ use highwater_storage::LeaderEpoch;
 
 use super::answered::{Answered, SlowStep, append};
 use super::followed::topic_id_partition;
-use super::task::{DISK_TURNS, Fetcher};
+use super::task::{Fetcher, disk_turns};
 use crate::runtime::leader_endpoint::{LeaderEndpointError, ReplicaOffset};
 use crate::runtime::partition::{FollowError, Partition};
 use crate::state::follower::{FollowerStep, LeaderError, LogEndStep, LogStartStep};
@@ -92,7 +92,7 @@ impl Fetcher {
         let turns = if answered.followed.partition.log().is_disk_slow() {
             1
         } else {
-            DISK_TURNS
+            disk_turns() as u32
         };
         // The semaphore is never closed.
         let _turn = self.disk_turns.acquire_many(turns).await;

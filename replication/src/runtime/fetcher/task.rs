@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt};
+use highwater_host::system::Threads;
 use highwater_host::{clock, task};
 use highwater_storage::{BrokerEpoch, BrokerId, StorageError};
 use tokio::sync::{Semaphore, mpsc};
@@ -30,7 +31,11 @@ pub(crate) type StorageErrorHandler = Arc<dyn Fn(Arc<Partition>, StorageError) +
 
 /// The first pause after a fetch without an answer; it doubles up to `replica.fetch.backoff.ms`.
 const FIRST_BACKOFF: Duration = Duration::from_millis(50);
-pub(super) const DISK_TURNS: u32 = 16;
+
+/// How many blocking threads a fetcher may take.
+pub(super) fn disk_turns() -> usize {
+    Threads::share(16)
+}
 
 /// One fetcher: a task that fetches a set of partitions from one leader, over one connection.
 pub(super) struct Fetcher {
@@ -76,7 +81,7 @@ impl Fetcher {
             followed,
             on_storage_error,
             beside,
-            disk_turns: Semaphore::new(DISK_TURNS as usize),
+            disk_turns: Semaphore::new(disk_turns()),
             kept_bytes: tokio::sync::watch::Sender::new(0),
         });
         let begun = stream::poll_fn(|cx| begun.poll_recv(cx));

@@ -3,6 +3,7 @@
 
 use std::sync::{Arc, LazyLock};
 
+use highwater_host::system::Threads;
 use highwater_host::task;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -11,7 +12,7 @@ use tokio::task::JoinError;
 /// The process's memory for each job that may run at once. A job that recompresses may hold 20 MB; the memory of its
 /// decoder is limited separately.
 const MEMORY_PER_JOB: usize = 128 * 1024 * 1024;
-/// The most validations at once. With [`MAX_LOOKUPS`], it leaves some of the 32 blocking threads for flushes and for
+/// The most validations at once. With [`MAX_LOOKUPS`], it leaves some of the blocking threads for flushes and for
 /// fetches from disk.
 const MAX_INFLATING: usize = 12;
 const MAX_LOOKUPS: usize = 8;
@@ -44,7 +45,7 @@ impl BlockingJobs {
     /// The queue for searches by timestamp, which read and decompress stored batches.
     #[must_use]
     pub fn for_lookups() -> Self {
-        BlockingJobs(Arc::new(Semaphore::new(MAX_LOOKUPS)))
+        BlockingJobs(Arc::new(Semaphore::new(Threads::share(MAX_LOOKUPS))))
     }
 
     /// Waits for a free slot, runs `job` on a blocking thread and returns its result. Dropping the future cancels a job

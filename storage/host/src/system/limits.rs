@@ -20,7 +20,7 @@ const MAX_WORKERS: usize = 64;
 const MAX_POOL_THREADS: usize = 32;
 /// A pool has a thread for so many bytes of `RLIMIT_DATA`, so that the stacks leave room for the heap.
 const DATA_BYTES_PER_THREAD: u64 = 32 << 20;
-const MIN_POOL_THREADS: usize = 8;
+const MIN_POOL_THREADS: usize = 12;
 /// For each thread of a runtime. Room for the deepest decoder and the deepest schema; only what is touched takes memory.
 pub const STACK_BYTES: usize = 4 << 20;
 /// Rust's default.
@@ -60,6 +60,8 @@ pub struct Threads {
     pub workers: usize,
     /// The threads for work that blocks, and those that flush logs side by side, each. They end when they are idle.
     pub per_pool: usize,
+    /// The most threads that a setting may ask for.
+    pub most: usize,
 }
 
 impl Threads {
@@ -71,12 +73,19 @@ impl Threads {
     }
 
     fn within(data_bytes: u64, cores: usize) -> Self {
-        let most = (data_bytes / DATA_BYTES_PER_THREAD).min(MAX_WORKERS as u64) as usize;
+        let most = usize::try_from(data_bytes / DATA_BYTES_PER_THREAD).unwrap_or(usize::MAX);
         let most = most.max(MIN_POOL_THREADS);
         Self {
-            workers: cores.min(most),
+            workers: cores.min(most).min(MAX_WORKERS),
             per_pool: most.min(MAX_POOL_THREADS),
+            most,
         }
+    }
+
+    /// The same share of this process's blocking threads as `of_full_pool` is of 32, so that one kind of work leaves
+    /// threads to the others.
+    pub fn share(of_full_pool: usize) -> usize {
+        (of_full_pool * Self::allowed().per_pool / MAX_POOL_THREADS).max(1)
     }
 
     /// The stacks of a node that has started all its threads. `RLIMIT_DATA` counts each whole, however little is touched.
@@ -145,7 +154,7 @@ mod tests {
     fn every_limit_from_the_least_on_leaves_the_least_memory() {
         for cores in 1..=128 {
             let least = least_data_limit(cores);
-            assert!(least <= 272 << 20);
+            assert!(least <= 312 << 20);
             assert!(memory_within(least - 1, cores) < MIN_MEMORY_BYTES);
             for bytes in (least..4 << 30).step_by(1 << 20) {
                 assert!(memory_within(bytes, cores) >= MIN_MEMORY_BYTES);
@@ -155,9 +164,12 @@ mod tests {
 
     #[test]
     fn only_a_small_limit_takes_threads_from_the_pools() {
-        let threads = |workers, per_pool| Threads { workers, per_pool };
-        assert_eq!(Threads::within(u64::MAX, 128), threads(64, 32));
-        assert_eq!(Threads::within(1 << 30, 4), threads(4, 32));
-        assert_eq!(Threads::within(512 << 20, 128), threads(16, 16));
+        let threads = |bytes, cores| {
+            let threads = Threads::within(bytes, cores);
+            (threads.workers, threads.per_pool)
+        };
+        assert_eq!(threads(u64::MAX, 128), (64, 32));
+        assert_eq!(threads(1 << 30, 4), (4, 32));
+        assert_eq!(threads(512 << 20, 128), (16, 16));
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use highwater_controller::authorizer::Resource;
 use highwater_diagnosis::About;
 use highwater_error_code::ErrorCode;
+use highwater_host::system::Threads;
 use highwater_host::task;
 use highwater_network::{Author, RequestContext};
 use highwater_replication::cluster::topic_name;
@@ -77,7 +78,7 @@ async fn begin_all(
     }
     let per_thread = asked
         .len()
-        .div_ceil(MAX_THREADS)
+        .div_ceil(Threads::share(MAX_THREADS))
         .max(MIN_PARTITIONS_PER_THREAD);
     let jobs = Vec::from_iter(asked.chunks(per_thread).map(|some| {
         let (some, author) = (some.to_vec(), Author::of(ctx));

@@ -2,7 +2,7 @@
 //!
 //! The allocator is jemalloc, because it returns memory to the system after a burst, even while the broker is idle, and
 //! maps address space without reserving memory for it. This file exports jemalloc's options, so that they apply however
-//! the binary is installed. `.cargo/config.toml` only shortens jemalloc's build.
+//! the binary is installed.
 
 use std::process::ExitCode;
 

@@ -62,8 +62,8 @@ fn differences(ours: &str, theirs: &str) -> Vec<String> {
         .collect()
 }
 
-/// Whether our `step` differs from `theirs` only in that it tells a member its last assignment again. Apache Kafka tells
-/// it once, even if that answer may have been lost.
+/// Whether our `step` differs from `theirs` only in that it tells a member its last assignment again, which the
+/// member has not acknowledged. Apache Kafka tells it once, even if that answer may have been lost.
 fn repeats_assignment(ours: &[String], step: usize, theirs: &str) -> bool {
     fn told(step: &str) -> Option<(&str, &str)> {
         let (member, _) = step.split_once("ok id=")?.1.split_once(' ')?;
@@ -73,11 +73,17 @@ fn repeats_assignment(ours: &[String], step: usize, theirs: &str) -> bool {
     let Some((member, assigned)) = ours.get(step).and_then(|it| told(it)) else {
         return false;
     };
-    let mut earlier = ours[..step]
-        .iter()
-        .filter_map(|it| told(it))
-        .filter(|(other, _)| *other == member);
-    earlier.next_back() == Some((member, assigned))
+    let is_to_member = |it: &String| told(it).is_some_and(|(other, _)| other == member);
+    let Some(last) = ours[..step].iter().rposition(is_to_member) else {
+        return false;
+    };
+    let acknowledges =
+        |it: &String| it.starts_with(&format!("{member} ack")) || it.starts_with("settle");
+    // A member of a share group acknowledges by its epoch, so only a step that names an older one counts.
+    let (request, _) = ours[step].split_once('\n').unwrap_or_default();
+    told(&ours[last]) == Some((member, assigned))
+        && !ours[last + 1..=step].iter().any(acknowledges)
+        && (!request.contains("share-") || request.contains("epoch="))
         && ours[step].strip_suffix(assigned) == theirs.strip_suffix("null")
 }
 

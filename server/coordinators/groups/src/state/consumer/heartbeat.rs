@@ -81,7 +81,7 @@ impl Change<'_> {
             progress.has_new_partitions,
             has_listed,
         );
-        let tells_assignment = request.is_full() || is_owed;
+        let tells_assignment = request.is_full() || is_owed || self.is_revoking(&member_id);
         // A member acknowledges new partitions immediately, so it gets the full interval. A heartbeat sent before that
         // acknowledgement could omit the new partitions, and so release them while the member is taking them over.
         let is_taking_up = tells_assignment && !current.assigned.is_empty() && !has_listed;

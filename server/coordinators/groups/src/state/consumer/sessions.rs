@@ -21,8 +21,17 @@ pub(super) struct Deadlines {
     /// When the timer fires: at or before both deadlines. A heartbeat only moves the deadlines, and the timer is set
     /// anew when it fires.
     pub(super) timer_ms: Option<i64>,
-    /// The epoch of the heartbeat whose answer had an assignment that the member may have missed.
-    pub(super) told_in_epoch: Option<i32>,
+    pub(super) told: Told,
+}
+
+/// Whether a member has received its assignment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Told {
+    /// Since the group was loaded, the member has not been answered.
+    Unknown,
+    /// It was in the answer to a heartbeat of this epoch, which may have been lost.
+    InEpoch(i32),
+    Received,
 }
 
 impl Deadlines {
@@ -78,9 +87,15 @@ impl Sessions {
         let Some(session) = self.0.get_mut(key) else {
             return is_new;
         };
-        let is_owed = is_new || (session.told_in_epoch == Some(epoch) && !has_listed);
-        session.told_in_epoch = is_owed.then_some(epoch);
-        is_owed
+        let is_owed = is_new || (session.told == Told::InEpoch(epoch) && !has_listed);
+        // Only once: a member does not acknowledge an assignment that it already has.
+        let may_lack_it = session.told == Told::Unknown && !has_listed;
+        session.told = if is_owed {
+            Told::InEpoch(epoch)
+        } else {
+            Told::Received
+        };
+        is_owed || may_lack_it
     }
 
     /// Forgets a member that is in no group any more.

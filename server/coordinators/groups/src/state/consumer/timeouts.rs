@@ -7,7 +7,7 @@ use highwater_diagnosis::groups::RebalanceCause;
 
 use super::reconcile::Progress;
 use super::request::LEAVE_FOR_A_WHILE;
-use super::sessions::Deadlines;
+use super::sessions::{Deadlines, Told};
 use crate::ids::{GroupId, GroupType, MemberId};
 use crate::records::consumer::MemberState;
 use crate::state::change::Change;
@@ -43,7 +43,7 @@ impl Change<'_> {
             session_ms: now_ms,
             rebalance_ms: None,
             timer_ms: None,
-            told_in_epoch: None,
+            told: Told::Unknown,
         });
         deadlines.session_ms = now_ms + i64::from(session_timeout_ms);
         deadlines.rebalance_ms = rebalance(deadlines.rebalance_ms, now_ms);
@@ -80,7 +80,7 @@ impl Change<'_> {
         }
     }
 
-    fn is_revoking(&self, member_id: &str) -> bool {
+    pub(super) fn is_revoking(&self, member_id: &str) -> bool {
         let current = self.group.stored.current(member_id);
         current.state == MemberState::UnrevokedPartitions && current.epoch != LEAVE_FOR_A_WHILE
     }

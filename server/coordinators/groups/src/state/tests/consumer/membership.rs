@@ -50,6 +50,23 @@ fn an_assignment_is_repeated_until_the_member_shows_that_it_has_arrived() {
 }
 
 #[test]
+fn a_loaded_group_tells_each_member_its_assignment_once_and_a_revocation_until_it_is_done() {
+    let mut h = Harness::with_topic(2);
+    h.told(joining("a")).unwrap();
+    h.told(joining("b")).unwrap();
+    h.told(beat("a", 2)).unwrap();
+    h.restart();
+    for _ in 0..3 {
+        assert_eq!(h.told(beat("a", 2)), Ok((2, Some(vec![0]))));
+    }
+    h.told(owning("a", 2, &[0])).unwrap();
+    h.told(beat("b", 3)).unwrap();
+    h.restart();
+    assert_eq!(h.told(beat("b", 3)), Ok((3, Some(vec![1]))));
+    assert_eq!(h.told(beat("b", 3)), Ok((3, None)));
+}
+
+#[test]
 fn a_member_is_hurried_only_while_it_has_no_partitions_to_take_up() {
     let mut h = Harness::with_topic(2);
     let requests = [
@@ -102,7 +119,7 @@ fn a_silent_member_is_removed_after_its_session_also_by_the_next_coordinator() {
     h.advance(CONSUMER_SESSION_MS - 1);
     h.restart();
     h.advance(CONSUMER_SESSION_MS - 1);
-    assert_eq!(h.told(beat("b", 3)), Ok((3, None)));
+    assert_eq!(h.told(beat("b", 3)), Ok((3, Some(vec![1]))));
     h.advance(1);
     assert_eq!(h.told(beat("b", 3)), Ok((4, Some(vec![0, 1]))));
     assert_eq!(h.shard.sessions.len(), 1);

@@ -22,7 +22,7 @@ fn each_change_of_a_subscribed_topic_is_one_epoch() {
     assert_eq!(h.told(beat("a", 4)), Ok((4, Some(vec![]))));
     assert_eq!(h.told(owning("a", 4, &[])), Ok((5, Some(vec![0]))));
     h.restart();
-    assert_eq!(h.told(beat("a", 5)), Ok((5, None)));
+    assert_eq!(h.told(beat("a", 5)), Ok((5, Some(vec![0]))));
 }
 
 #[test]

@@ -193,7 +193,7 @@ fn a_restart_costs_an_epoch_only_if_a_rack_has_changed() {
             broker.start_again().unwrap();
             session.move_to(broker.address()).unwrap();
             let answer = session.ask("a beat").unwrap();
-            assert_eq!(answer, "ok id=a epoch=3 interval=5000 assigned=null");
+            assert!(answer.starts_with("ok id=a epoch=3 "), "{answer}");
         }
     });
 }

@@ -43,7 +43,7 @@ impl Change<'_> {
             session_ms: now_ms,
             rebalance_ms: None,
             timer_ms: None,
-            told: Told::Unknown,
+            told: Told::Received,
         });
         deadlines.session_ms = now_ms + i64::from(session_timeout_ms);
         deadlines.rebalance_ms = rebalance(deadlines.rebalance_ms, now_ms);
@@ -77,6 +77,8 @@ impl Change<'_> {
             self.keep_alive(&member_id, session_ms, |_, now_ms| {
                 is_revoking.then_some(now_ms + i64::from(member.rebalance_timeout_ms))
             });
+            let key = (self.id.clone(), member_id);
+            (self.shard.sessions.0.entry(key)).and_modify(|session| session.told = Told::Unknown);
         }
     }
 

@@ -8,5 +8,8 @@ use tokio::runtime::Runtime;
 /// Raises the limit of open files, and builds a runtime with one worker a core.
 pub(crate) fn build() -> io::Result<Runtime> {
     runtime::raise_open_file_limit();
-    runtime::build(highwater_host::system::Threads::allowed().workers, "highwater")
+    runtime::build(
+        highwater_host::system::Threads::allowed().workers,
+        "highwater",
+    )
 }

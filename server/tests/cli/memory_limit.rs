@@ -59,7 +59,8 @@ fn a_node_counts_its_stacks_against_ulimit_d_and_names_the_least_that_will_do() 
     let refusal = stderr(&refused);
     let (_, advice) = refusal.split_once("needs at least ").expect(&refusal);
     let (least, _) = advice.split_once(" KiB").expect(&refusal);
-    assert!(least.parse::<u32>().unwrap() < 300_000, "{refusal}");
+    let cores = std::thread::available_parallelism().unwrap().get();
+    assert_eq!(least, ((264 + 4 * cores.min(12)) * 1024).to_string());
 
     let _node = Running::start(start_under(least));
     let metrics = test_kit::http::get(http, "/metrics").expect("served").body;

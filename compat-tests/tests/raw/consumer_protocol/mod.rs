@@ -193,7 +193,16 @@ fn a_restart_costs_an_epoch_only_if_a_rack_has_changed() {
             broker.start_again().unwrap();
             session.move_to(broker.address()).unwrap();
             let answer = session.ask("a beat").unwrap();
-            assert!(answer.starts_with("ok id=a epoch=3 "), "{answer}");
+            // Only Highwater repeats an assignment after a load.
+            let assigned = if broker.is_highwater() {
+                "[t:0,1]"
+            } else {
+                "null"
+            };
+            assert_eq!(
+                answer,
+                format!("ok id=a epoch=3 interval=5000 assigned={assigned}")
+            );
         }
     });
 }

@@ -130,6 +130,23 @@ fn a_retention_that_is_left_out_stays_under_the_controller_of_apache_kafka() {
 }
 
 #[test]
+fn a_retention_that_is_left_out_stays_on_a_new_disk_under_the_controller_of_apache_kafka() {
+    let _turn = turn(BrokerKind::ApacheKafka);
+    let options = mixed().set_on(HIGHWATER, "log.retention.ms", -1);
+    let mut cluster = Cluster::start(BrokerKind::ApacheKafka, &options)
+        .unwrap_or_else(|error| panic!("{error:#}"));
+    cluster.stop(HIGHWATER).unwrap();
+    cluster
+        .remove_property(HIGHWATER, "log.retention.ms")
+        .unwrap();
+    cluster.wipe(HIGHWATER).unwrap();
+    cluster.start_again(HIGHWATER).unwrap();
+    let describe = format!("--describe --all --broker {HIGHWATER}");
+    let described = tool(&cluster, "configs", &describe);
+    assert!(described.contains(" log.retention.ms=-1 "), "{described}");
+}
+
+#[test]
 fn a_leader_of_highwater_commits_nothing_without_an_added_replica_that_apache_kafka_may_elect() {
     let _turn = turn(BrokerKind::ApacheKafka);
     let mut cluster = Cluster::start(BrokerKind::ApacheKafka, &mixed())

@@ -7,7 +7,7 @@
 //!
 //! - A setting that keeps more data than its default is noted for its broker, until that broker states another value.
 //!   A registration that leaves the setting out changes nothing.
-//! - Apache Kafka's controllers write no notes. Under them, a broker states again what its last registration had.
+//! - Apache Kafka's controllers write no notes. Under them, a broker [states itself](to_repeat) what would be noted.
 //! - A broker that joins the cluster gets the notes that most others have. No broker changes those of another.
 //! - A stated `min.insync.replicas` only raises the stored one, and never one that an operator has set at run time.
 //!   Eligible leader replicas stay: nothing is committed under the higher minimum that would not be under the lower.
@@ -75,10 +75,9 @@ impl Statement {
         if let Some(factor) = feature.name.strip_prefix(FACTOR_FEATURE) {
             return factor.parse().ok().map(Self::Factor);
         }
-        if let Some(setting) = feature.name.strip_prefix(KEEPS_FEATURE) {
-            let (key, value) = setting.split_once('=').unzip();
+        if let Some((key, value)) = keeps(feature) {
             return Some(Self::Keeps {
-                key: key.unwrap_or(setting).to_owned(),
+                key: key.to_owned(),
                 value: value.map(str::to_owned),
             });
         }
@@ -98,21 +97,67 @@ pub fn notes() -> ConfigResource {
     ConfigResource::broker(BrokerId(-5))
 }
 
-/// The keys and values that only the registration of broker `id` has, because its controller writes no notes.
-pub fn unnoted(image: &ClusterImage, id: BrokerId) -> Vec<(String, String)> {
+/// The key and the value of a feature that stands for [`Statement::Keeps`].
+fn keeps(feature: &FeatureRange) -> Option<(&str, Option<&str>)> {
+    let setting = feature.name.strip_prefix(KEEPS_FEATURE)?;
+    let (key, value) = setting.split_once('=').unzip();
+    Some((key.unwrap_or(setting), value))
+}
+
+/// `values`, with what the `features` state laid over them.
+fn overlaid<'a>(
+    mut values: BTreeMap<&'a str, &'a str>,
+    features: &'a [FeatureRange],
+) -> BTreeMap<&'a str, &'a str> {
+    for (key, value) in features.iter().filter_map(keeps) {
+        match value {
+            Some(value) => values.insert(key, value),
+            None => values.remove(key),
+        };
+    }
+    values
+}
+
+/// The keys and values that the metadata has for broker `id`, in its notes or in its registration.
+pub fn in_force(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
+    let features = image.broker(id).map_or(&[][..], |it| &it.features);
+    overlaid(kept(image, id), features)
+}
+
+/// The settings that broker `id` has to state if it leaves them out, because its controller may write no notes.
+///
+/// `current` is the metadata of the active controller, if the broker has it. What the broker has `on_disk` may be out
+/// of date, but still has a registration that an operator has removed.
+pub fn to_repeat<'a>(
+    on_disk: &'a ClusterImage,
+    current: Option<&'a ClusterImage>,
+    id: BrokerId,
+) -> Vec<(&'a str, Option<&'a str>)> {
+    let mut images = current.into_iter().chain([on_disk]);
+    match images.find(|image| image.broker(id).is_some()) {
+        Some(image) => unnoted(image, id, &in_force(image, id)),
+        None => (current.into_iter().flat_map(usual))
+            .map(|(key, value)| (key, Some(value)))
+            .collect(),
+    }
+}
+
+/// The changes that would make `wanted` the notes of broker `id`.
+fn unnoted<'a>(
+    image: &'a ClusterImage,
+    id: BrokerId,
+    wanted: &BTreeMap<&'a str, &'a str>,
+) -> Vec<(&'a str, Option<&'a str>)> {
     let noted = kept(image, id);
-    let features = image.broker(id).into_iter().flat_map(|it| &it.features);
-    let settings = features.filter_map(|feature| match Statement::of_feature(feature)? {
-        Statement::Keeps { key, value } => Some((key, value?)),
-        _ => None,
-    });
-    settings
-        .filter(|(key, value)| noted.get(&**key) != Some(&&**value))
+    let keys = BTreeSet::from_iter(noted.keys().chain(wanted.keys()).copied());
+    keys.into_iter()
+        .filter(|key| noted.get(key) != wanted.get(key))
+        .map(|key| (key, wanted.get(key).copied()))
         .collect()
 }
 
 /// The keys and values that are noted for broker `id`.
-pub fn kept(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
+pub(crate) fn kept(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
     let own = all_kept(image).filter(|(broker, ..)| *broker == id);
     own.map(|(_, key, value)| (key, value)).collect()
 }
@@ -145,11 +190,11 @@ pub(super) fn on_registration(
     let mut brokers = registered(image);
     let is_new = brokers.insert(id, statements(features)).is_none();
     let before = if is_new {
-        usual_notes(image)
+        usual(image)
     } else {
         kept(image, id)
     };
-    let mut records = kept_records(image, id, before, &brokers[&id]);
+    let mut records = kept_records(image, id, &overlaid(before, features));
     records.extend(minimums(image, &brokers, None));
     records
 }
@@ -159,8 +204,8 @@ pub(super) fn on_registration(
 pub fn on_activation(image: &ClusterImage, own_min_isr: Option<i32>) -> Vec<MetadataRecord> {
     let brokers = registered(image);
     let of_each = brokers
-        .iter()
-        .flat_map(|(id, stated)| kept_records(image, *id, kept(image, *id), stated));
+        .keys()
+        .flat_map(|id| kept_records(image, *id, &in_force(image, *id)));
     of_each
         .chain(minimums(image, &brokers, own_min_isr))
         .collect()
@@ -248,44 +293,28 @@ fn raise(image: &ClusterImage, resource: &ConfigResource, value: i32) -> Vec<Met
         .collect()
 }
 
-/// The records that give broker `id` the notes `wanted`, with what it has `stated` laid over them.
-fn kept_records<'a>(
-    image: &'a ClusterImage,
+/// The records that give broker `id` the notes `wanted`.
+fn kept_records(
+    image: &ClusterImage,
     id: BrokerId,
-    mut wanted: BTreeMap<&'a str, &'a str>,
-    stated: &'a [Statement],
+    wanted: &BTreeMap<&str, &str>,
 ) -> Vec<MetadataRecord> {
-    for statement in stated {
-        match statement {
-            Statement::Keeps {
-                key,
-                value: Some(value),
-            } => _ = wanted.insert(key, value),
-            Statement::Keeps { key, value: None } => _ = wanted.remove(key.as_str()),
-            _ => {}
-        }
-    }
-    let stored = kept(image, id);
-    let keys = BTreeSet::from_iter(stored.keys().chain(wanted.keys()).copied());
-    let changed = keys
-        .into_iter()
-        .filter(|key| stored.get(key) != wanted.get(key));
-    let record = |key| {
-        let value = wanted.get(key).map(|value| (*value).to_owned());
+    let record = |(key, value): (&str, Option<&str>)| {
+        let value = value.map(str::to_owned);
         config_record(&notes(), &format!("{KEPT_NOTE}{id}.{key}"), value)
     };
-    changed.map(record).collect()
+    unnoted(image, id, wanted).into_iter().map(record).collect()
 }
 
-/// For each key that at least half of the brokers have a note of, the commonest value, and of equally common limits
+/// For each key that at least half of the brokers have in force, the commonest value, and of equally common limits
 /// the widest. A cleanup policy needs more than half, because compaction removes records too. Brokers that were
 /// unregistered count only while there is no other.
-fn usual_notes(image: &ClusterImage) -> BTreeMap<&str, &str> {
+fn usual(image: &ClusterImage) -> BTreeMap<&str, &str> {
     let brokers = image.brokers();
     let mut counts = BTreeMap::<&str, BTreeMap<&str, usize>>::new();
-    for (_, key, value) in
-        all_kept(image).filter(|it| brokers.is_empty() || brokers.contains_key(&it.0))
-    {
+    let of_registered = brokers.keys().flat_map(|id| in_force(image, *id));
+    let of_others = all_kept(image).filter(|_| brokers.is_empty());
+    for (key, value) in of_registered.chain(of_others.map(|(_, key, value)| (key, value))) {
         *counts.entry(key).or_default().entry(value).or_default() += 1;
     }
     counts.retain(|key, values| {

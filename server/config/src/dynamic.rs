@@ -110,10 +110,10 @@ impl DynamicConfig {
     }
 
     /// Takes the keys and values that the metadata remembers for this broker. They count from the next
-    /// [`apply`](Self::apply) on.
-    pub fn remember(&self, values: &BTreeMap<&str, &str>) {
-        let left_out = kept::left_out(self.base.entries(), values);
-        self.remembered.store(Arc::new(left_out));
+    /// [`apply`](Self::apply) on. Returns whether that changes anything.
+    pub fn remember(&self, values: &BTreeMap<&str, &str>) -> bool {
+        let left_out = Arc::new(kept::left_out(self.base.entries(), values));
+        self.remembered.swap(Arc::clone(&left_out)) != left_out
     }
 
     /// The remembered values that stand in for settings which this start leaves out.

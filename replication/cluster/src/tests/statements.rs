@@ -5,7 +5,7 @@ use super::super::automatic_min_isr::of_new_cluster;
 use super::super::configs::{ConfigOperation, config_record, incremental_alter_configs};
 use super::super::records::UnregisterBrokerRecord;
 use super::super::registration::{register_broker, registration_record};
-use super::super::statements::{Statement, kept, on_activation, unnoted};
+use super::super::statements::{Statement, in_force, kept, on_activation, to_repeat};
 use super::super::topic_rules::MIN_INSYNC_REPLICAS;
 use super::*;
 
@@ -34,6 +34,16 @@ fn started(image: &ClusterImage, id: i32, stated: &[Statement]) -> ClusterImage 
     let later_ms = 1_000_000;
     let registered = register_broker(image, &RULES, &liveness::idle(image), request, later_ms);
     apply(image, &registered.expect("registered").0)
+}
+
+/// As [`started`], under a controller that writes no notes.
+fn started_unnoted(image: &ClusterImage, id: i32, stated: &[Statement]) -> ClusterImage {
+    let mut request = registration::request(id);
+    request
+        .features
+        .extend(stated.iter().map(Statement::to_feature));
+    let epoch = highwater_types::BrokerEpoch(image.offset() + 1);
+    apply(image, &[registration_record(request, epoch, None).into()])
 }
 
 fn remembered(image: &ClusterImage) -> Vec<(i32, &str)> {
@@ -158,18 +168,12 @@ fn raising_the_minimum_keeps_the_eligible_leader_replicas() {
 
 #[test]
 fn a_controller_takes_up_what_its_predecessor_has_ignored() {
-    let mut request = registration::request(1);
-    let stated = [keeps(Some("-1")), minimum(2)];
-    request
-        .features
-        .extend(stated.iter().map(Statement::to_feature));
-    let ignored = registration_record(request, highwater_types::BrokerEpoch(99), None);
     let noted_before = started(&with_minimum("1"), 1, &[keeps(Some("2592000000"))]);
-    let image = apply(&noted_before, &[ignored.into()]);
-    let in_force = unnoted(&image, BrokerId(1));
-    assert_eq!(in_force, [(RETENTION.into(), "-1".into())]);
+    let image = started_unnoted(&noted_before, 1, &[keeps(Some("-1")), minimum(2)]);
+    let repeated = to_repeat(&image, None, BrokerId(1));
+    assert_eq!(repeated, [(RETENTION, Some("-1"))]);
     let image = apply(&image, &on_activation(&image, None));
-    assert_eq!(unnoted(&image, BrokerId(1)), []);
+    assert_eq!(to_repeat(&image, None, BrokerId(1)), []);
     assert_eq!(
         (remembered(&image), min_isr(&image)),
         (vec![(1, "-1")], "2")
@@ -179,4 +183,32 @@ fn a_controller_takes_up_what_its_predecessor_has_ignored() {
         min_isr(&apply(&image, &on_activation(&image, Some(3)))),
         "3"
     );
+}
+
+#[test]
+fn without_notes_a_broker_repeats_its_last_registration_or_else_what_is_usual() {
+    let (month, always) = ("2592000000", "-1");
+    let empty = cluster_of(&[]);
+    let outdated = started_unnoted(&empty, 1, &[keeps(Some(month))]);
+    let current = started_unnoted(&outdated, 1, &[keeps(Some(always))]);
+    let of_another = started_unnoted(&empty, 2, &[keeps(Some(always))]);
+    for (on_disk, current, expected) in [
+        (&empty, Some(&current), Some(always)),
+        (&outdated, Some(&current), Some(always)),
+        (&outdated, Some(&of_another), Some(month)),
+        (&empty, Some(&of_another), Some(always)),
+        // Metadata that is not current may only lack the broker's own value.
+        (&of_another, None, None),
+    ] {
+        let expected = Vec::from_iter(expected.map(|value| (RETENTION, Some(value))));
+        assert_eq!(to_repeat(on_disk, current, BrokerId(1)), expected);
+    }
+}
+
+#[test]
+fn a_note_that_a_registration_has_withdrawn_does_not_come_back() {
+    let noted = started(&cluster_of(&[]), 1, &[keeps(Some("-1"))]);
+    let image = started_unnoted(&noted, 1, &[keeps(None)]);
+    assert!(in_force(&image, BrokerId(1)).is_empty());
+    assert_eq!(to_repeat(&image, None, BrokerId(1)), [(RETENTION, None)]);
 }

@@ -17,13 +17,16 @@ const MINIMUMS: [(&str, &str); 3] = [
     ),
 ];
 
-/// The features that stand for what this start has written down, and for the `unnoted` settings, which the metadata
-/// would forget with the broker's last registration.
-pub fn stated_features(config: &DynamicConfig, unnoted: &[(String, String)]) -> Vec<FeatureRange> {
+/// The features that stand for what this start has written down, and for those of the `repeated` settings that it
+/// leaves out.
+pub fn stated_features(
+    config: &DynamicConfig,
+    repeated: &[(&str, Option<&str>)],
+) -> Vec<FeatureRange> {
     let mut kept = config.written_data_settings();
-    for (key, value) in unnoted {
+    for &(key, value) in repeated {
         if !kept.iter().any(|(written, _)| *written == key) {
-            kept.push((key, Some(value.to_owned())));
+            kept.push((key, value.map(str::to_owned)));
         }
     }
     let kept = kept.into_iter().map(|(key, value)| Statement::Keeps {

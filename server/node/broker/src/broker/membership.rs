@@ -3,20 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use highwater_config::BrokerConfig;
-use highwater_controller::{Controller, replication_defaults};
+use highwater_controller::replication_defaults;
 use highwater_host::{clock, task};
 use highwater_peer::alter_partition::PeerAlterPartition;
 use highwater_peer::directory_assignments::{send_assignments, tell_directories};
 use highwater_peer::leader_endpoint::PeerEndpoints;
 use highwater_peer::lifecycle::{BrokerLifecycle, LifecycleEnded};
-use highwater_replication::cluster::ClusterImage;
+use highwater_peer::stated_settings::stated_features;
 use highwater_replication::cluster::disks::DiskReport;
+use highwater_replication::cluster::{ClusterImage, statements};
 use highwater_replication::runtime::replica_manager::Peers;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
+use super::metadata_source::MetadataSource;
 use super::session::watch_session;
 use super::start_error::StartError;
 use super::wiring::BrokerRegistration;
@@ -37,29 +40,38 @@ pub(super) struct Membership {
 }
 
 impl Membership {
-    /// Begins to register, fenced. `controller` is that of this process, if there is one.
+    /// Begins to register, fenced. `on_disk` is the metadata that the broker has started with.
     pub(super) async fn enter(
         broker: &Arc<Broker>,
         config: &BrokerConfig,
         registration: BrokerRegistration,
-        controller: Option<&Controller>,
+        on_disk: &Arc<ClusterImage>,
+        metadata: &MetadataSource,
     ) -> Result<Self, StartError> {
-        let incarnation_id = registration.request.incarnation_id;
+        let mut request = registration.request;
+        let incarnation_id = request.incarnation_id;
+        let (settings, on_disk) = (Arc::clone(&broker.config), Arc::clone(on_disk));
+        let fetched = metadata.fetched();
+        let request = async move {
+            // The new registration replaces the last one, which may be the only place that has a retention.
+            let fetched = fetched.await;
+            let repeated = statements::to_repeat(&on_disk, fetched.as_deref(), request.id);
+            let stated = stated_features(&settings, &repeated);
+            request.features.extend(stated);
+            request
+        };
+        let request = request.boxed().shared();
         let handle = broker.controller.clone();
         let lifecycle = BrokerLifecycle::new(config.lifecycle(), &handle);
         lifecycle.report_cordoned(&broker.replicas);
-        if let Some(controller) = controller
+        if let Some(controller) = metadata.controller()
             && controller.started_alone()
             && is_alone(broker)
         {
             // The only node registers with its own controller directly: no other broker has to learn first that its
             // previous run has ended.
-            let BrokerRegistration {
-                request,
-                last_stop_was_clean,
-            } = &registration;
             let epoch = controller
-                .register(request.clone(), *last_stop_was_clean)
+                .register(request.clone().await, registration.last_stop_was_clean)
                 .await?;
             lifecycle.set_registered(epoch);
             // It is unfenced already; its first heartbeat must not ask for the opposite.
@@ -74,11 +86,9 @@ impl Membership {
         let channel = broker
             .controllers
             .channel("heartbeat", session_timeout(config) / 2);
-        tasks.spawn(task::boxed(Arc::clone(&lifecycle).run(
-            registration.request,
-            channel,
-            handle,
-        )));
+        tasks.spawn(task::boxed(
+            Arc::clone(&lifecycle).run(request, channel, handle),
+        ));
         Ok(Self {
             lifecycle,
             incarnation_id,

@@ -15,6 +15,7 @@ use highwater_host::task;
 use highwater_peer::controller_registration::keep_registered;
 use highwater_peer::observer::MetadataObserver;
 use highwater_peer::outranked_settings::warn_of_outranked_settings;
+use highwater_replication::cluster::ClusterImage;
 use highwater_replication::cluster::registration::ControllerRegistrationRequest;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -127,6 +128,18 @@ impl MetadataSource {
             controller.until_active().await?;
         }
         Ok(())
+    }
+
+    /// The metadata, once an observer has caught up with the active controller. A controller has `None` at once.
+    pub(super) fn fetched(&self) -> BoxFuture<'static, Option<Arc<ClusterImage>>> {
+        let Part::Observer(observer) = &self.part else {
+            return Box::pin(std::future::ready(None));
+        };
+        let (caught_up, handle) = (observer.until_caught_up(), self.handle.clone());
+        Box::pin(async move {
+            caught_up.await;
+            Some(handle.image())
+        })
     }
 
     /// With what a controller does by itself, if it is one. `registration` is what it says of itself to the others.

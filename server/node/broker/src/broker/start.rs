@@ -15,10 +15,8 @@ use highwater_peer::controller_channel::{ControllerChannels, LocalController};
 use highwater_peer::internal_topics::warn_of_too_few_replicas;
 use highwater_peer::lifecycle::LifecycleEnded;
 use highwater_peer::outranked_settings::warn_of_outranked_settings;
-use highwater_peer::stated_settings::stated_features;
 use highwater_peer::unregistered_listeners::warn_of_unregistered_listeners;
-use highwater_replication::cluster::ClusterImage;
-use highwater_replication::cluster::ConfigResource;
+use highwater_replication::cluster::{ClusterImage, ConfigResource, statements};
 use highwater_replication::runtime::replica_manager::ReplicaManager;
 use highwater_storage::BrokerId;
 
@@ -33,8 +31,8 @@ use super::running::RunningBroker;
 use super::start_error::StartError;
 use super::variable_users::hand_users_to_variables;
 use super::wiring::{
-    StoredSettings, broker_subscribers, config_subscriber, controller_registration, not_started,
-    own_voter, recover_metadata, registration,
+    apply_stored_settings, broker_subscribers, config_subscriber, controller_registration,
+    not_started, own_voter, recover_metadata, registration,
 };
 use crate::log_dirs::LogDirs;
 use crate::node::{Broker, Stage};
@@ -80,9 +78,8 @@ impl RunningBroker {
         let replica = recover_metadata(&logs, &cluster_id, &configured)?;
         let id = BrokerId(configured.node_id);
         let image = Arc::clone(replica.image());
-        let stored_settings = StoredSettings::new(&config, &image, id);
-        let current = stored_settings.apply(&image);
-        let stated = stated_features(&config, &stored_settings.unnoted);
+        config.remember(&statements::in_force(&image, id));
+        let current = apply_stored_settings(&config, &image, id);
         if current.quorum.roles.broker {
             // Before a registration changes the cluster. The metadata on the disk may be out of date, so also after it.
             check_dead_keys(&config).map_err(|error| not_started(&logs, error))?;
@@ -130,7 +127,7 @@ impl RunningBroker {
             server.settings(),
         );
         let follow_config = config_subscriber(
-            stored_settings,
+            &broker.config,
             &broker.replicas,
             &broker.groups,
             &broker.transactions,
@@ -167,7 +164,6 @@ impl RunningBroker {
                 running.broker.replicas.logs(),
             );
             registration.request.features.extend(jaas_users);
-            registration.request.features.extend(stated);
             let failed = running.metadata.until_failed();
             let entering = async {
                 running.enter(&current, &image, registration).await?;
@@ -200,13 +196,13 @@ impl RunningBroker {
     async fn enter(
         &mut self,
         current: &BrokerConfig,
-        stored: &ClusterImage,
+        stored: &Arc<ClusterImage>,
         registration: super::wiring::BrokerRegistration,
     ) -> Result<(), StartError> {
         let broker = &self.broker;
         let id = broker.controller.broker_id();
         let has_crashed = !registration.last_stop_was_clean;
-        let entering = Membership::enter(broker, current, registration, self.metadata.controller());
+        let entering = Membership::enter(broker, current, registration, stored, &self.metadata);
         let membership = self.membership.insert(entering.await?);
         let image = membership.until_caught_up(broker).await?;
         // Not by the metadata on the disk, which may lack the key or its deletion.

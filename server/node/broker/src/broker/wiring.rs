@@ -208,63 +208,44 @@ fn end_points(
 }
 
 /// Puts the broker's configuration in the metadata into effect.
-pub(super) struct StoredSettings {
-    config: Arc<DynamicConfig>,
+pub(super) fn apply_stored_settings(
+    config: &DynamicConfig,
+    image: &ClusterImage,
     id: BrokerId,
-    /// What only the last registration before this start has. It holds for the whole run, because the broker may meet its
-    /// own unregistration while it catches up.
-    pub(super) unnoted: Vec<(String, String)>,
-}
-
-impl StoredSettings {
-    pub(super) fn new(config: &Arc<DynamicConfig>, on_disk: &ClusterImage, id: BrokerId) -> Self {
-        Self {
-            config: Arc::clone(config),
-            id,
-            unnoted: statements::unnoted(on_disk, id),
-        }
-    }
-
-    pub(super) fn apply(&self, image: &ClusterImage) -> Arc<BrokerConfig> {
-        let mut remembered = statements::kept(image, self.id);
-        remembered.extend(self.unnoted.iter().map(|(key, value)| (&**key, &**value)));
-        self.config.remember(&remembered);
-        let entries = |resource| image.configs(&resource).cloned().unwrap_or_default();
-        self.config.apply(
-            &entries(ConfigResource::default_broker()),
-            &entries(ConfigResource::broker(self.id)),
-        )
-    }
+) -> Arc<BrokerConfig> {
+    let entries = |resource| image.configs(&resource).cloned().unwrap_or_default();
+    config.apply(
+        &entries(ConfigResource::default_broker()),
+        &entries(ConfigResource::broker(id)),
+    )
 }
 
 /// Puts changes of the configuration of a node, whatever its roles are, into effect.
 pub(super) fn config_subscriber(
-    stored: StoredSettings,
+    config: &Arc<DynamicConfig>,
     replicas: &Arc<ReplicaManager>,
     groups: &Arc<GroupCoordinator>,
     transactions: &Arc<TransactionCoordinator>,
     network: NetworkSettings,
     security: Arc<NodeSecurity>,
 ) -> MetadataSubscriber {
-    let (id, config) = (stored.id, Arc::clone(&stored.config));
+    let (id, config) = (BrokerId(config.current().node_id), Arc::clone(config));
     let replicas = Arc::clone(replicas);
     let (groups, transactions) = (Arc::clone(groups), Arc::clone(transactions));
     transactions
         .set_verification_enabled(config.current().transaction_partition_verification_enable);
-    let own = [
-        ConfigResource::default_broker(),
-        ConfigResource::broker(id),
-        statements::notes(),
-    ];
+    let own = [ConfigResource::default_broker(), ConfigResource::broker(id)];
     Box::new(move |image, delta| {
-        if !own
-            .iter()
-            .any(|resource| delta.changed_configs.contains(resource))
-        {
+        let has_changed = |resource: &ConfigResource| delta.changed_configs.contains(resource);
+        // A broker that is unregistered goes on with what it has.
+        let remembers_anew = image.broker(id).is_some()
+            && (delta.changed_brokers.contains(&id) || has_changed(&statements::notes()))
+            && config.remember(&statements::in_force(image, id));
+        if !remembers_anew && !own.iter().any(has_changed) {
             return;
         }
         let before = config.current();
-        let now = stored.apply(image);
+        let now = apply_stored_settings(&config, image, id);
         if now.topic_defaults != before.topic_defaults {
             replicas.set_log_defaults(image, now.topic_defaults.clone());
         }

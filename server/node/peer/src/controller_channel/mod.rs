@@ -133,6 +133,11 @@ impl<R> Attempt<R> {
 }
 
 impl ControllerChannel {
+    /// For how long a request is repeated.
+    pub(crate) fn timeout(&self) -> Duration {
+        self.timeout
+    }
+
     /// Sends a request to the active controller and waits for its answer, for as long as the channel's timeout.
     ///
     /// A request whose connection breaks is sent again, as in Kafka: the controller may get it twice. So this is for

@@ -4,7 +4,7 @@ use std::future::pending;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, Shared};
 use highwater_controller::ControllerHandle;
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock;
@@ -20,7 +20,6 @@ use highwater_storage::tags::decode_offset;
 use highwater_wire::kafka_names::error_text;
 use highwater_wire::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, Opaque};
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::BrokerRegistrationResponse;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -232,10 +231,10 @@ impl BrokerLifecycle {
         self.lifecycle.lock().state() == BrokerState::ShuttingDown
     }
 
-    /// Registers the broker and sends heartbeats until it is let go.
+    /// Registers the broker and sends heartbeats until it is let go. The `registration` may wait for metadata.
     pub async fn run(
         self: Arc<Self>,
-        registration: Registration,
+        registration: Shared<BoxFuture<'static, Registration>>,
         channel: ControllerChannel,
         controller: ControllerHandle,
     ) {
@@ -261,12 +260,9 @@ impl BrokerLifecycle {
                 return;
             }
             if let Some(communication) = communication {
-                let (channel, id) = (channel.clone(), registration.id.0);
+                let (channel, id) = (channel.clone(), controller.broker_id());
                 in_flight = Some(match communication {
-                    Communication::Register => {
-                        let request = request::registration(&registration);
-                        Box::pin(async move { registered(channel.call(&request).await) })
-                    }
+                    Communication::Register => Box::pin(register(registration.clone(), channel)),
                     Communication::Heartbeat {
                         broker_epoch,
                         metadata_offset,
@@ -275,7 +271,7 @@ impl BrokerLifecycle {
                     } => {
                         // A broker that has asked to be fenced goes on asking until its own metadata shows it fenced.
                         // Unfenced before that, it would serve partitions that others lead by now.
-                        let is_behind = || controller.image().is_active(registration.id);
+                        let is_behind = || controller.image().is_active(id);
                         gives_way = (gives_way && is_behind())
                             || self.replicas.get().is_some_and(|it| it.wants_fence());
                         let (log_ends, intact) = self.log_ends().unzip();
@@ -288,7 +284,7 @@ impl BrokerLifecycle {
                             .map(|replicas| replicas.handovers().encode())
                             .filter(|field| !field.is_empty());
                         let request = BrokerHeartbeatRequest {
-                            broker_id: id,
+                            broker_id: id.0,
                             broker_epoch,
                             current_metadata_offset: metadata_offset,
                             want_fence: want_fence || gives_way,
@@ -378,6 +374,7 @@ impl BrokerLifecycle {
 }
 
 const HEARTBEAT: &str = "the heartbeat";
+const NO_METADATA: &str = "no active controller has sent the cluster's current metadata";
 
 /// What comes of a request that was refused with `error_code`.
 fn refused(api: &str, error_code: i16) -> Outcome {
@@ -395,8 +392,14 @@ fn refused(api: &str, error_code: i16) -> Outcome {
     }
 }
 
-fn registered(response: Result<BrokerRegistrationResponse, ChannelError>) -> Outcome {
-    match response {
+async fn register(
+    registration: impl Future<Output = Registration>,
+    channel: ControllerChannel,
+) -> Outcome {
+    let Ok(registration) = timeout(channel.timeout(), registration).await else {
+        return Outcome::Failed(NO_METADATA.into());
+    };
+    match channel.call(&request::registration(&registration)).await {
         Ok(response) if response.error_code == 0 => Outcome::Registered(response.broker_epoch),
         Ok(response) => refused("the registration", response.error_code),
         Err(error) => Outcome::Failed(error.to_string().into()),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use highwater_controller::{ControllerHandle, ControllerNode};
 use highwater_network::NetworkMetrics;
 use highwater_replication::cluster::records::{
@@ -138,7 +139,8 @@ async fn fixture_with(
     };
     let lifecycle = BrokerLifecycle::new(settings, &handle);
     let channel = channels.channel("heartbeat", Duration::from_secs(5));
-    let running = Arc::clone(&lifecycle).run(registration(), channel, handle.clone());
+    let registration = async { registration() }.boxed().shared();
+    let running = Arc::clone(&lifecycle).run(registration, channel, handle.clone());
     Fixture {
         node,
         handle,

@@ -68,6 +68,7 @@ impl From<CommittedLost> for ObserverError {
 pub struct MetadataObserver {
     thread: JoinHandle<()>,
     stop: watch::Sender<bool>,
+    has_caught_up: watch::Sender<bool>,
 }
 
 impl MetadataObserver {
@@ -85,6 +86,7 @@ impl MetadataObserver {
     ) -> std::io::Result<Self> {
         let (stop, mut stopped) = watch::channel(false);
         let mut observer = Observer::new(replica, publisher, quorum, settings);
+        let has_caught_up = observer.has_caught_up.clone();
         let runtime = Handle::current();
         let thread = task::spawn_thread("metadata", move || {
             let followed = runtime.block_on(async {
@@ -100,7 +102,20 @@ impl MetadataObserver {
                 on_failure(error);
             }
         })?;
-        Ok(MetadataObserver { thread, stop })
+        Ok(MetadataObserver {
+            thread,
+            stop,
+            has_caught_up,
+        })
+    }
+
+    /// Waits until it has once published all that the active controller had committed.
+    pub fn until_caught_up(&self) -> impl Future<Output = ()> + use<> {
+        let has_caught_up = self.has_caught_up.clone();
+        async move {
+            // The sender lives as long as this future.
+            let _ = has_caught_up.subscribe().wait_for(|it| *it).await;
+        }
     }
 
     /// Stops after what is under way, and waits for it. Blocks.
@@ -127,6 +142,7 @@ struct Observer {
     uncommitted: Uncommitted,
     /// What the leader reported last; -1 for nothing yet.
     high_watermark: i64,
+    has_caught_up: watch::Sender<bool>,
     client_config: Arc<ClientConfig>,
     client: Option<Arc<Client>>,
 }
@@ -168,6 +184,7 @@ impl Observer {
             quorum,
             uncommitted,
             high_watermark: -1,
+            has_caught_up: watch::Sender::new(false),
             client_config: Arc::new(client_config),
             client: None,
         }
@@ -403,6 +420,9 @@ impl Observer {
                 Ok(delta) => self.publish(&delta),
                 Err(error) => return self.on_disk_error(error).await,
             }
+        }
+        if (0..=self.uncommitted.committed_end()).contains(&high_watermark) {
+            self.has_caught_up.send_replace(true);
         }
         self.view.on_leader_heard();
         self.snapshot_if_due();

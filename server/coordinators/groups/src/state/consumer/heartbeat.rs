@@ -1,13 +1,18 @@
 //! ConsumerGroupHeartbeat: a member joins, reports its subscription and owned partitions, and receives its assignment.
 
+use highwater_config::settings::GroupTiming;
 use kafka_protocol::ResponseError;
 
+use super::reconcile::Progress;
 use super::request::{ConsumerHeartbeat, HeartbeatReply, JOIN, LEAVE_FOR_A_WHILE, Refusal};
 use super::stored::StoredGroup;
-use crate::ids::{GroupType, MemberId, by_topic};
+use crate::ids::{GroupId, GroupType, MemberId, by_topic};
 use crate::records::consumer::Subscription;
 use crate::state::change::Change;
 use crate::state::{Effects, GroupReply, GroupShard, Now, ReplyToken};
+
+/// For how many heartbeat intervals a revocation waits for the member to acknowledge its last assignment.
+const INTERVALS_TO_ACKNOWLEDGE: i64 = 2;
 
 impl GroupShard {
     /// Handles a heartbeat that has passed [`ConsumerHeartbeat::validate`], and replies to `token`. An error is sent
@@ -69,17 +74,23 @@ impl Change<'_> {
         let is_new_subscription = self.subscribe(&member_id, subscription);
         let timing = self.cluster.timing(&self.id);
         let assignment_due_in_ms = self.update_target(&timing);
-        let progress = self.reconcile(&member_id, is_new_subscription, owned)?;
+        let key = (self.id.clone(), member_id.clone());
+        let progress = if !is_new_subscription && self.revocation_waits(&key, request, &timing) {
+            Progress::default()
+        } else {
+            self.reconcile(&member_id, is_new_subscription, owned)?
+        };
         self.search_regexes_if_due(&request.visible_topics);
         self.keep_alive_after(&member_id, timing.session_timeout_ms, progress);
 
         let current = self.group.stored.current(&member_id);
         let has_listed = owned.is_some_and(|owned| owned.iter().eq(current.assigned.keys()));
         let is_owed = self.shard.sessions.owes_assignment(
-            &(self.id.clone(), member_id.clone()),
+            &key,
             request.epoch,
             progress.has_new_partitions,
             has_listed,
+            self.now.monotonic_ms,
         );
         let tells_assignment = request.is_full() || is_owed || self.is_revoking(&member_id);
         // A member acknowledges new partitions immediately, so it gets the full interval. A heartbeat sent before that
@@ -95,6 +106,27 @@ impl Change<'_> {
             assignment: tells_assignment.then(|| by_topic(current.assigned.keys())),
             member_id,
         })
+    }
+
+    /// Whether the member is to give up partitions, but first has to show that it got its last assignment. If it has
+    /// missed a gain, it would take the revocation for no change, and never acknowledge it.
+    fn revocation_waits(
+        &self,
+        key: &(GroupId, MemberId),
+        request: &ConsumerHeartbeat,
+        timing: &GroupTiming,
+    ) -> bool {
+        let Some(since_ms) = self.shard.sessions.unconfirmed_since_ms(key, request.epoch) else {
+            return false;
+        };
+        let patience_ms = INTERVALS_TO_ACKNOWLEDGE * i64::from(timing.heartbeat_interval_ms);
+        let (current, target) = (
+            self.group.stored.current(&key.1),
+            self.group.stored.target(&key.1),
+        );
+        request.owned.is_none()
+            && self.now.monotonic_ms < since_ms + patience_ms
+            && current.assigned.keys().any(|it| !target.contains(it))
     }
 
     /// Checks that the id belongs to a consumer group. Only a joining member may create one or upgrade a classic group.

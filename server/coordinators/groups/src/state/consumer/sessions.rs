@@ -1,4 +1,4 @@
-//! The deadlines of the members of consumer, share and Streams groups.
+//! The sessions of the members of consumer, share and Streams groups: their deadlines, and what they were told.
 //!
 //! They are not stored, and a refused append does not take them back. So a member's deadlines stay until its removal is
 //! committed, and a removal that was refused is tried again.
@@ -29,8 +29,11 @@ pub(super) struct Deadlines {
 pub(super) enum Told {
     /// Since the group was loaded, the member has not been answered.
     Unknown,
-    /// It was in the answer to a heartbeat of this epoch, which may have been lost.
-    InEpoch(i32),
+    /// It was first in the answer to a heartbeat of this epoch at this time, and that answer may have been lost.
+    Unconfirmed {
+        epoch: i32,
+        at_ms: i64,
+    },
     Received,
 }
 
@@ -74,6 +77,18 @@ impl Sessions {
         (self.0.get(key)).map(|deadlines| (deadlines.session_ms, deadlines.rebalance_ms))
     }
 
+    /// When the member was told an assignment that its heartbeat of `epoch` does not show it to have.
+    pub(super) fn unconfirmed_since_ms(
+        &self,
+        key: &(GroupId, MemberId),
+        epoch: i32,
+    ) -> Option<i64> {
+        match self.0.get(key)?.told {
+            Told::Unconfirmed { epoch: told, at_ms } if told == epoch => Some(at_ms),
+            _ => None,
+        }
+    }
+
     /// Whether the answer to a heartbeat of `epoch` has to tell the member's assignment: if that `is_new`, and then until
     /// the member `has_listed` it or comes with the epoch that was told with it. After a time-out, librdkafka repeats a
     /// heartbeat as it was, and would otherwise never learn what the lost answer said.
@@ -83,19 +98,21 @@ impl Sessions {
         epoch: i32,
         is_new: bool,
         has_listed: bool,
+        now_ms: i64,
     ) -> bool {
+        let owed_since_ms = if is_new {
+            Some(now_ms)
+        } else {
+            (self.unconfirmed_since_ms(key, epoch)).filter(|_| !has_listed)
+        };
         let Some(session) = self.0.get_mut(key) else {
             return is_new;
         };
-        let is_owed = is_new || (session.told == Told::InEpoch(epoch) && !has_listed);
         // Only once: a member does not acknowledge an assignment that it already has.
         let may_lack_it = session.told == Told::Unknown && !has_listed;
-        session.told = if is_owed {
-            Told::InEpoch(epoch)
-        } else {
-            Told::Received
-        };
-        is_owed || may_lack_it
+        session.told =
+            owed_since_ms.map_or(Told::Received, |at_ms| Told::Unconfirmed { epoch, at_ms });
+        owed_since_ms.is_some() || may_lack_it
     }
 
     /// Forgets a member that is in no group any more.

@@ -50,6 +50,32 @@ fn an_assignment_is_repeated_until_the_member_shows_that_it_has_arrived() {
 }
 
 #[test]
+fn a_gain_is_not_taken_back_until_it_is_acknowledged_or_two_intervals_have_passed() {
+    for acknowledges in [true, false] {
+        let mut h = Harness::with_topic(2);
+        for request in [
+            joining("a"),
+            joining("b"),
+            beat("a", 2),
+            owning("a", 2, &[0]),
+        ] {
+            h.told(request).unwrap();
+        }
+        assert_eq!(h.told(beat("b", 3)), Ok((3, Some(vec![1]))));
+        h.delete_topic(T);
+        h.advance(9_999);
+        assert_eq!(h.told(beat("b", 3)), Ok((3, Some(vec![1]))));
+        let next = if acknowledges {
+            owning("b", 3, &[1])
+        } else {
+            h.advance(1);
+            beat("b", 3)
+        };
+        assert_eq!(h.told(next), Ok((3, Some(vec![]))));
+    }
+}
+
+#[test]
 fn a_loaded_group_tells_each_member_its_assignment_once_and_a_revocation_until_it_is_done() {
     let mut h = Harness::with_topic(2);
     h.told(joining("a")).unwrap();

@@ -17,6 +17,13 @@ use crate::log_dir::LogDir;
 use crate::types::TopicPartition;
 
 impl LogManager {
+    /// The configured number, or fewer if all directories together would have more threads than a pool may.
+    pub(super) fn recovery_threads_per_dir(&self) -> usize {
+        let most = highwater_host::system::Threads::allowed().most / self.dirs.len().max(1);
+        let configured = self.settings.load().recovery_threads_per_dir;
+        configured.min(most).max(1)
+    }
+
     /// Opens every log in the directories, except the metadata log, on a few threads. A log that cannot be opened is
     /// reported and stays offline, and the others are not affected. If it lacked space, descriptors or memory,
     /// [`LogManager::get_or_create`] tries it again.
@@ -44,11 +51,8 @@ impl LogManager {
             }
             return Vec::new();
         }
-        let threads = (self.settings.load().recovery_threads_per_dir.max(1)
-            * self.data_dirs().len())
-        .min(found.len())
-        .min(highwater_host::system::Threads::allowed().most)
-        .max(1);
+        let threads = self.recovery_threads_per_dir() * self.data_dirs().len();
+        let threads = threads.min(found.len()).max(1);
         let next = AtomicUsize::new(0);
         let work = || {
             let mut opened = Vec::new();

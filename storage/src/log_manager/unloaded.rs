@@ -15,9 +15,7 @@ impl LogManager {
     /// records, [`LogManager::log_dirs`] reports its directory as unclean from then on. Call it before the broker
     /// registers. It reads only the ends of segments, changes no file and needs no metadata.
     pub fn verify_clean_shutdown(&self) {
-        let threads = self.settings.load().recovery_threads_per_dir;
-        let most = highwater_host::system::Threads::allowed().most / self.dirs.len().max(1);
-        let threads = threads.min(most).max(1);
+        let threads = self.recovery_threads_per_dir();
         std::thread::scope(|scope| {
             for log_dir in self
                 .dirs

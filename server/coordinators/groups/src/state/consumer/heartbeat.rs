@@ -90,7 +90,6 @@ impl Change<'_> {
             request.epoch,
             progress.has_new_partitions,
             has_listed,
-            self.now.monotonic_ms,
         );
         let tells_assignment = request.is_full() || is_owed || self.is_revoking(&member_id);
         // A member acknowledges new partitions immediately, so it gets the full interval. A heartbeat sent before that
@@ -108,25 +107,21 @@ impl Change<'_> {
         })
     }
 
-    /// Whether the member is to give up partitions, but first has to show that it got its last assignment. If it has
-    /// missed a gain, it would take the revocation for no change, and never acknowledge it.
+    /// Whether the member is to give up partitions, but first has to show that it got its last assignment.
     fn revocation_waits(
-        &self,
+        &mut self,
         key: &(GroupId, MemberId),
         request: &ConsumerHeartbeat,
         timing: &GroupTiming,
     ) -> bool {
-        let Some(since_ms) = self.shard.sessions.unconfirmed_since_ms(key, request.epoch) else {
-            return false;
-        };
+        let (stored, member_id) = (&self.group.stored, &key.1);
         let patience_ms = INTERVALS_TO_ACKNOWLEDGE * i64::from(timing.heartbeat_interval_ms);
-        let (current, target) = (
-            self.group.stored.current(&key.1),
-            self.group.stored.target(&key.1),
-        );
+        let (now_ms, sessions) = (self.now.monotonic_ms, &mut self.shard.sessions);
+        let is_revoked = |partition| !stored.target(member_id).contains(partition);
         request.owned.is_none()
-            && self.now.monotonic_ms < since_ms + patience_ms
-            && current.assigned.keys().any(|it| !target.contains(it))
+            && !stored.is_reconciled(member_id)
+            && stored.current(member_id).assigned.keys().any(is_revoked)
+            && sessions.delays_revocation(key, request.epoch, now_ms, patience_ms)
     }
 
     /// Checks that the id belongs to a consumer group. Only a joining member may create one or upgrade a classic group.

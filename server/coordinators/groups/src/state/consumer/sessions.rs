@@ -29,10 +29,11 @@ pub(super) struct Deadlines {
 pub(super) enum Told {
     /// Since the group was loaded, the member has not been answered.
     Unknown,
-    /// It was first in the answer to a heartbeat of this epoch at this time, and that answer may have been lost.
+    /// It was in the answer to a heartbeat of this epoch, which may have been lost.
     Unconfirmed {
         epoch: i32,
-        at_ms: i64,
+        /// Until when a revocation waits for the acknowledgement, once there is one.
+        waits_until_ms: Option<i64>,
     },
     Received,
 }
@@ -77,15 +78,23 @@ impl Sessions {
         (self.0.get(key)).map(|deadlines| (deadlines.session_ms, deadlines.rebalance_ms))
     }
 
-    /// When the member was told an assignment that its heartbeat of `epoch` does not show it to have.
-    pub(super) fn unconfirmed_since_ms(
-        &self,
+    /// Whether a revocation has to wait, because a heartbeat of `epoch` does not show that the member got its last
+    /// assignment. If it has missed a gain, it would take the revocation for no change, and never acknowledge it. The
+    /// wait begins with the first call, and lasts for `patience_ms`, or after a load for one answer.
+    pub(super) fn delays_revocation(
+        &mut self,
         key: &(GroupId, MemberId),
         epoch: i32,
-    ) -> Option<i64> {
-        match self.0.get(key)?.told {
-            Told::Unconfirmed { epoch: told, at_ms } if told == epoch => Some(at_ms),
-            _ => None,
+        now_ms: i64,
+        patience_ms: i64,
+    ) -> bool {
+        match self.0.get_mut(key).map(|session| &mut session.told) {
+            Some(Told::Unknown) => true,
+            Some(Told::Unconfirmed {
+                epoch: told_in,
+                waits_until_ms,
+            }) if *told_in == epoch => now_ms < *waits_until_ms.get_or_insert(now_ms + patience_ms),
+            _ => false,
         }
     }
 
@@ -98,21 +107,27 @@ impl Sessions {
         epoch: i32,
         is_new: bool,
         has_listed: bool,
-        now_ms: i64,
     ) -> bool {
-        let owed_since_ms = if is_new {
-            Some(now_ms)
-        } else {
-            (self.unconfirmed_since_ms(key, epoch)).filter(|_| !has_listed)
-        };
         let Some(session) = self.0.get_mut(key) else {
             return is_new;
         };
-        // Only once: a member does not acknowledge an assignment that it already has.
-        let may_lack_it = session.told == Told::Unknown && !has_listed;
-        session.told =
-            owed_since_ms.map_or(Told::Received, |at_ms| Told::Unconfirmed { epoch, at_ms });
-        owed_since_ms.is_some() || may_lack_it
+        let (told, is_owed) = match session.told {
+            _ if is_new => (
+                Told::Unconfirmed {
+                    epoch,
+                    waits_until_ms: None,
+                },
+                true,
+            ),
+            Told::Unconfirmed { epoch: told_in, .. } if told_in == epoch && !has_listed => {
+                (session.told, true)
+            }
+            // Only once: a member does not acknowledge an assignment that it already has.
+            Told::Unknown => (Told::Received, !has_listed),
+            _ => (Told::Received, false),
+        };
+        session.told = told;
+        is_owed
     }
 
     /// Forgets a member that is in no group any more.

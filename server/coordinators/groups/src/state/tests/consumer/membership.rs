@@ -49,29 +49,44 @@ fn an_assignment_is_repeated_until_the_member_shows_that_it_has_arrived() {
     assert_eq!(h.told(beat("a", 4)), Ok((4, None)));
 }
 
+/// "b" has gained a partition within its epoch, and has to give it up again.
+fn with_gain_to_revoke() -> Harness {
+    let mut h = Harness::with_topic(2);
+    for request in [
+        joining("a"),
+        joining("b"),
+        beat("a", 2),
+        owning("a", 2, &[0]),
+    ] {
+        h.told(request).unwrap();
+    }
+    assert_eq!(h.told(beat("b", 3)), Ok((3, Some(vec![1]))));
+    h.delete_topic(T);
+    h
+}
+
 #[test]
-fn a_gain_is_not_taken_back_until_it_is_acknowledged_or_two_intervals_have_passed() {
-    for acknowledges in [true, false] {
-        let mut h = Harness::with_topic(2);
-        for request in [
-            joining("a"),
-            joining("b"),
-            beat("a", 2),
-            owning("a", 2, &[0]),
-        ] {
-            h.told(request).unwrap();
-        }
-        assert_eq!(h.told(beat("b", 3)), Ok((3, Some(vec![1]))));
-        h.delete_topic(T);
-        h.advance(9_999);
-        assert_eq!(h.told(beat("b", 3)), Ok((3, Some(vec![1]))));
-        let next = if acknowledges {
-            owning("b", 3, &[1])
-        } else {
-            h.advance(1);
-            beat("b", 3)
-        };
-        assert_eq!(h.told(next), Ok((3, Some(vec![]))));
+fn a_revocation_waits_until_the_gain_is_acknowledged() {
+    let mut h = with_gain_to_revoke();
+    assert_eq!(h.told(beat("b", 3)), Ok((3, Some(vec![1]))));
+    assert_eq!(h.told(owning("b", 3, &[1])), Ok((3, Some(vec![]))));
+}
+
+#[test]
+fn a_revocation_waits_for_two_intervals_from_the_return_of_the_member() {
+    let mut h = with_gain_to_revoke();
+    for (after_ms, told) in [(20_000, vec![1]), (9_999, vec![1]), (1, vec![])] {
+        h.advance(after_ms);
+        assert_eq!(h.told(beat("b", 3)), Ok((3, Some(told))));
+    }
+}
+
+#[test]
+fn a_revocation_waits_for_one_answer_after_a_load() {
+    let mut h = with_gain_to_revoke();
+    h.restart();
+    for told in [vec![1], vec![]] {
+        assert_eq!(h.told(beat("b", 3)), Ok((3, Some(told))));
     }
 }
 

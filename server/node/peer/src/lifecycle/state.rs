@@ -147,6 +147,12 @@ impl Lifecycle {
         self.state == BrokerState::ShuttingDown
     }
 
+    /// The broker cannot register yet, because it is fetching the metadata from a controller. However long that takes,
+    /// it does not count against the registration's timeout.
+    pub(super) fn on_fetching_metadata(&mut self, now_ms: i64) {
+        self.started_ms = now_ms;
+    }
+
     /// Checks that the registration has not taken longer than `initial.broker.registration.timeout.ms`.
     ///
     /// # Errors

@@ -246,7 +246,12 @@ impl BrokerLifecycle {
             let published = *offset.borrow_and_update();
             let now_cordoned = (self.directories.get()).map(|it| it.cordoned_directory_ids());
             let was_cordoned = std::mem::replace(&mut cordoned, now_cordoned);
+            let is_fetching =
+                registration.peek().is_none() && controller.active_controller().borrow().is_some();
             let communication = self.update(|lifecycle, now_ms| {
+                if is_fetching {
+                    lifecycle.on_fetching_metadata(now_ms);
+                }
                 if cordoned != was_cordoned {
                     lifecycle.on_change_to_report(now_ms);
                 }
@@ -374,7 +379,8 @@ impl BrokerLifecycle {
 }
 
 const HEARTBEAT: &str = "the heartbeat";
-const NO_METADATA: &str = "no active controller has sent the cluster's current metadata";
+const NO_METADATA: &str =
+    "this broker has not yet fetched the current metadata from an active controller";
 
 /// What comes of a request that was refused with `error_code`.
 fn refused(api: &str, error_code: i16) -> Outcome {

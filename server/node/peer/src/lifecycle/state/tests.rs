@@ -162,6 +162,14 @@ fn the_registration_times_out_while_its_request_is_on_its_way() {
 }
 
 #[test]
+fn the_time_for_fetching_the_metadata_does_not_count_against_the_registration() {
+    let mut lifecycle = Lifecycle::new(SETTINGS, 0, 0);
+    lifecycle.on_fetching_metadata(100_000);
+    assert!(lifecycle.check(159_999).is_ok());
+    assert!(lifecycle.check(160_000).is_err());
+}
+
+#[test]
 fn a_failed_heartbeat_is_sent_again_sooner_than_the_next_would_be() {
     let mut lifecycle = running();
     let mut now = 2000;

@@ -127,19 +127,29 @@ pub fn in_force(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
 /// The settings that broker `id` has to state if it leaves them out, because its controller may write no notes.
 ///
 /// `current` is the metadata of the active controller, if the broker has it. What the broker has `on_disk` may be out
-/// of date, but still has a registration that an operator has removed.
+/// of date. If it was unregistered, it joins like a new broker, but keeps no less than it did.
 pub fn to_repeat<'a>(
     on_disk: &'a ClusterImage,
     current: Option<&'a ClusterImage>,
     id: BrokerId,
 ) -> Vec<(&'a str, Option<&'a str>)> {
-    let mut images = current.into_iter().chain([on_disk]);
-    match images.find(|image| image.broker(id).is_some()) {
-        Some(image) => unnoted(image, id, &in_force(image, id)),
-        None => (current.into_iter().flat_map(usual))
-            .map(|(key, value)| (key, Some(value)))
-            .collect(),
+    let own = |image| unnoted(image, id, &in_force(image, id));
+    let Some(current) = current else {
+        return own(on_disk);
+    };
+    if current.broker(id).is_some() {
+        return own(current);
     }
+    let mut values = usual(current);
+    for (key, value) in own(on_disk) {
+        if let Some(value) = value
+            && (values.get(key)).is_none_or(|usual| width(value) > width(usual))
+        {
+            values.insert(key, value);
+        }
+    }
+    let stated = values.into_iter().map(|(key, value)| (key, Some(value)));
+    stated.collect()
 }
 
 /// The changes that would make `wanted` the notes of broker `id`.
@@ -308,11 +318,12 @@ fn kept_records(
 
 /// For each key that at least half of the brokers have in force, the commonest value, and of equally common limits
 /// the widest. A cleanup policy needs more than half, because compaction removes records too. Brokers that were
-/// unregistered count only while there is no other.
+/// unregistered count only while there is no other, and Apache Kafka's never, since they state nothing.
 fn usual(image: &ClusterImage) -> BTreeMap<&str, &str> {
-    let brokers = image.brokers();
+    let brokers = (image.brokers().iter()).filter(|(_, it)| it.reports_log_ends());
+    let brokers = Vec::from_iter(brokers.map(|(id, _)| *id));
     let mut counts = BTreeMap::<&str, BTreeMap<&str, usize>>::new();
-    let of_registered = brokers.keys().flat_map(|id| in_force(image, *id));
+    let of_registered = brokers.iter().flat_map(|id| in_force(image, *id));
     let of_others = all_kept(image).filter(|_| brokers.is_empty());
     for (key, value) in of_registered.chain(of_others.map(|(_, key, value)| (key, value))) {
         *counts.entry(key).or_default().entry(value).or_default() += 1;
@@ -321,8 +332,6 @@ fn usual(image: &ClusterImage) -> BTreeMap<&str, &str> {
         2 * values.values().sum::<usize>()
             >= brokers.len() + usize::from(*key == "log.cleanup.policy")
     });
-    // A negative limit is none.
-    let width = |value: &str| value.parse().map_or(0, i64::cast_unsigned);
     let commonest = counts.into_iter().filter_map(|(key, values)| {
         let (value, _) = values
             .into_iter()
@@ -330,4 +339,9 @@ fn usual(image: &ClusterImage) -> BTreeMap<&str, &str> {
         Some((key, value))
     });
     commonest.collect()
+}
+
+/// Orders limits by how much they keep. A negative limit is none.
+fn width(value: &str) -> u64 {
+    value.parse().map_or(0, i64::cast_unsigned)
 }

@@ -3,8 +3,9 @@
 use super::super::automatic_factor;
 use super::super::automatic_min_isr::of_new_cluster;
 use super::super::configs::{ConfigOperation, config_record, incremental_alter_configs};
+use super::super::log_ends::log_ends_feature;
 use super::super::records::UnregisterBrokerRecord;
-use super::super::registration::{register_broker, registration_record};
+use super::super::registration::{BrokerRegistrationRequest, register_broker, registration_record};
 use super::super::statements::{Statement, in_force, kept, on_activation, to_repeat};
 use super::super::topic_rules::MIN_INSYNC_REPLICAS;
 use super::*;
@@ -23,14 +24,20 @@ fn minimum(value: i32) -> Statement {
     Statement::MinIsr { topic, value }
 }
 
-/// The cluster after a new run of broker `id` has registered.
-fn started(image: &ClusterImage, id: i32, stated: &[Statement]) -> ClusterImage {
+fn stating(id: i32, stated: &[Statement]) -> BrokerRegistrationRequest {
     let mut request = registration::request(id);
-    request.incarnation_id = Uuid::from_u128(image.offset() as u128);
-    request.previous_broker_epoch = image.broker(BrokerId(id)).map(|it| it.epoch);
+    let features = stated.iter().map(Statement::to_feature);
     request
         .features
-        .extend(stated.iter().map(Statement::to_feature));
+        .extend(features.chain([log_ends_feature()]));
+    request
+}
+
+/// The cluster after a new run of broker `id` has registered.
+fn started(image: &ClusterImage, id: i32, stated: &[Statement]) -> ClusterImage {
+    let mut request = stating(id, stated);
+    request.incarnation_id = Uuid::from_u128(image.offset() as u128);
+    request.previous_broker_epoch = image.broker(BrokerId(id)).map(|it| it.epoch);
     let later_ms = 1_000_000;
     let registered = register_broker(image, &RULES, &liveness::idle(image), request, later_ms);
     apply(image, &registered.expect("registered").0)
@@ -38,10 +45,7 @@ fn started(image: &ClusterImage, id: i32, stated: &[Statement]) -> ClusterImage 
 
 /// As [`started`], under a controller that writes no notes.
 fn started_unnoted(image: &ClusterImage, id: i32, stated: &[Statement]) -> ClusterImage {
-    let mut request = registration::request(id);
-    request
-        .features
-        .extend(stated.iter().map(Statement::to_feature));
+    let request = stating(id, stated);
     let epoch = highwater_types::BrokerEpoch(image.offset() + 1);
     apply(image, &[registration_record(request, epoch, None).into()])
 }
@@ -80,7 +84,8 @@ fn a_new_broker_takes_the_value_of_most_others_and_changes_none_of_theirs() {
     let first = started(&cluster_of(&[]), 1, &[keeps(Some("-1"))]);
     assert_eq!(remembered(&started(&first, 2, &[])), [(1, "-1"), (2, "-1")]);
 
-    let with_stray = started(&cluster_of(&[1, 2]), 3, &[keeps(Some("-1"))]);
+    let two = started(&started(&cluster_of(&[]), 1, &[]), 2, &[]);
+    let with_stray = started(&two, 3, &[keeps(Some("-1"))]);
     assert_eq!(
         remembered(&started(&started(&with_stray, 1, &[]), 4, &[])),
         [(3, "-1")]
@@ -192,10 +197,16 @@ fn without_notes_a_broker_repeats_its_last_registration_or_else_what_is_usual() 
     let outdated = started_unnoted(&empty, 1, &[keeps(Some(month))]);
     let current = started_unnoted(&outdated, 1, &[keeps(Some(always))]);
     let of_another = started_unnoted(&empty, 2, &[keeps(Some(always))]);
+    let beside_kafka = started_unnoted(&cluster_of(&[3, 4]), 2, &[keeps(Some(month))]);
+    let with_default = started_unnoted(&empty, 1, &[]);
     for (on_disk, current, expected) in [
         (&empty, Some(&current), Some(always)),
         (&outdated, Some(&current), Some(always)),
-        (&outdated, Some(&of_another), Some(month)),
+        (&outdated, Some(&empty), Some(month)),
+        (&outdated, Some(&of_another), Some(always)),
+        (&with_default, Some(&of_another), Some(always)),
+        (&current, Some(&beside_kafka), Some(always)),
+        (&empty, Some(&beside_kafka), Some(month)),
         (&empty, Some(&of_another), Some(always)),
         // Metadata that is not current may only lack the broker's own value.
         (&of_another, None, None),

@@ -147,8 +147,8 @@ impl Lifecycle {
         self.state == BrokerState::ShuttingDown
     }
 
-    /// The broker cannot register yet, because it is fetching the metadata from a controller. However long that takes,
-    /// it does not count against the registration's timeout.
+    /// The broker cannot register yet, but more of the metadata that it waits for has arrived. The registration's
+    /// timeout begins anew.
     pub(super) fn on_fetching_metadata(&mut self, now_ms: i64) {
         self.started_ms = now_ms;
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Shared};
-use highwater_controller::ControllerHandle;
+use highwater_controller::{ControllerHandle, ControllerNode};
 use highwater_error_code::missing_cluster_action;
 use highwater_host::clock;
 use highwater_replication::cluster::disks::DiskReport;
@@ -241,13 +241,16 @@ impl BrokerLifecycle {
         let mut offset = controller.publisher().published_offset();
         let mut outage = Outage::default();
         let mut in_flight: Option<BoxFuture<'static, Outcome>> = None;
-        let (mut cordoned, mut gives_way) = (None, false);
+        let (mut cordoned, mut gives_way, mut fetched) = (None, false, 0);
         loop {
             let published = *offset.borrow_and_update();
             let now_cordoned = (self.directories.get()).map(|it| it.cordoned_directory_ids());
             let was_cordoned = std::mem::replace(&mut cordoned, now_cordoned);
-            let is_fetching =
-                registration.peek().is_none() && controller.active_controller().borrow().is_some();
+            let counters = controller.quorum().counters();
+            let now_fetched =
+                counters.fetched_records.get() + counters.fetched_snapshot_parts.get();
+            let was_fetched = std::mem::replace(&mut fetched, now_fetched);
+            let is_fetching = fetched != was_fetched && registration.peek().is_none();
             let communication = self.update(|lifecycle, now_ms| {
                 if is_fetching {
                     lifecycle.on_fetching_metadata(now_ms);
@@ -267,7 +270,9 @@ impl BrokerLifecycle {
             if let Some(communication) = communication {
                 let (channel, id) = (channel.clone(), controller.broker_id());
                 in_flight = Some(match communication {
-                    Communication::Register => Box::pin(register(registration.clone(), channel)),
+                    Communication::Register => {
+                        Box::pin(register(registration.clone(), channel, controller.clone()))
+                    }
                     Communication::Heartbeat {
                         broker_epoch,
                         metadata_offset,
@@ -379,8 +384,6 @@ impl BrokerLifecycle {
 }
 
 const HEARTBEAT: &str = "the heartbeat";
-const NO_METADATA: &str =
-    "this broker has not yet fetched the current metadata from an active controller";
 
 /// What comes of a request that was refused with `error_code`.
 fn refused(api: &str, error_code: i16) -> Outcome {
@@ -401,9 +404,16 @@ fn refused(api: &str, error_code: i16) -> Outcome {
 async fn register(
     registration: impl Future<Output = Registration>,
     channel: ControllerChannel,
+    controller: ControllerHandle,
 ) -> Outcome {
     let Ok(registration) = timeout(channel.timeout(), registration).await else {
-        return Outcome::Failed(NO_METADATA.into());
+        let reason = match &*controller.active_controller().borrow() {
+            Some(ControllerNode { host, port, .. }) => format!(
+                "the current metadata has not arrived from the active controller at {host}:{port}"
+            ),
+            None => "no active controller has answered this broker's metadata fetch".to_owned(),
+        };
+        return Outcome::Failed(reason.into());
     };
     match channel.call(&request::registration(&registration)).await {
         Ok(response) if response.error_code == 0 => Outcome::Registered(response.broker_epoch),

@@ -534,6 +534,7 @@ impl Observer {
                 sleep(FAILURE_BACKOFF).await;
                 return None;
             }
+            self.view.counters().fetched_snapshot_parts.add(1);
             content.extend_from_slice(&part.bytes);
             if content.len() as i64 == part.size {
                 return Some(content.freeze());

@@ -127,7 +127,7 @@ pub fn in_force(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
 /// The settings that broker `id` has to state if it leaves them out, because its controller may write no notes.
 ///
 /// `current` is the metadata of the active controller, if the broker has it. What the broker has `on_disk` may be out
-/// of date. If it was unregistered, it joins like a new broker, but keeps no less than it did.
+/// of date. If it was unregistered, it keeps its values, and takes the usual ones where it has none or a lower limit.
 pub fn to_repeat<'a>(
     on_disk: &'a ClusterImage,
     current: Option<&'a ClusterImage>,
@@ -141,10 +141,8 @@ pub fn to_repeat<'a>(
         return own(current);
     }
     let mut values = usual(current);
-    for (key, value) in own(on_disk) {
-        if let Some(value) = value
-            && (values.get(key)).is_none_or(|usual| width(value) > width(usual))
-        {
+    for (key, value) in in_force(on_disk, id) {
+        if (values.get(key)).is_none_or(|usual| width(usual) <= width(value)) {
             values.insert(key, value);
         }
     }

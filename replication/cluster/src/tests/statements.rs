@@ -198,11 +198,13 @@ fn without_notes_a_broker_repeats_its_last_registration_or_else_what_is_usual() 
     let current = started_unnoted(&outdated, 1, &[keeps(Some(always))]);
     let of_another = started_unnoted(&empty, 2, &[keeps(Some(always))]);
     let beside_kafka = started_unnoted(&cluster_of(&[3, 4]), 2, &[keeps(Some(month))]);
+    let noted = started(&empty, 1, &[keeps(Some(always))]);
     let with_default = started_unnoted(&empty, 1, &[]);
     for (on_disk, current, expected) in [
         (&empty, Some(&current), Some(always)),
         (&outdated, Some(&current), Some(always)),
         (&outdated, Some(&empty), Some(month)),
+        (&noted, Some(&beside_kafka), Some(always)),
         (&outdated, Some(&of_another), Some(always)),
         (&with_default, Some(&of_another), Some(always)),
         (&current, Some(&beside_kafka), Some(always)),

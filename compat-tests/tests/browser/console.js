@@ -251,6 +251,19 @@ async function realRecords(page) {
   await shows(page, '.part-value', '1: 150\n2: "tea"\n3: {\n  1: -1\n  2: 0.25\n}');
 }
 
+/** Follows a stopped search for as long as it advances. The page stops it again after each minute. */
+async function searchesToTheEnd(page, result) {
+  for (;;) {
+    const [status, step, passed] = await page.evaluate(() => [
+      ...['#status', '#step'].map(selector => document.querySelector(selector).textContent),
+      document.querySelector('progress').value,
+    ]);
+    if (status.includes(result)) return;
+    if (step === 'Search on') await press(page, '#step', step);
+    await until(page, `a search beyond ${passed} offsets`, before => document.querySelector('progress').value > before, passed);
+  }
+}
+
 async function manyRecords(page) {
   await visit(page, {topic: 'many'});
   await lists(page, '0 @ 9999999', '0 @ 9999998');
@@ -268,8 +281,7 @@ async function manyRecords(page) {
   await shows(page, '#status', 'Searching');
   await press(page, '#step', 'Stop');
   await shows(page, '#status', 'Stopped');
-  await press(page, '#step', 'Search on');
-  await shows(page, '#status', '1 found in 10,000,000 of 10,000,000 offsets');
+  await searchesToTheEnd(page, '1 found in 10,000,000 of 10,000,000 offsets');
   await lists(page, '0 @ 1234');
   check(await page.$eval('progress', bar => !bar.hidden && bar.position === 1), 'the progress is not shown');
   await look(page, 'search');

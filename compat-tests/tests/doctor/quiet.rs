@@ -9,7 +9,12 @@ use crate::support::{Running, librdkafka, with_doctor};
 
 /// Starts a role of `quiet.py`, with a topic and a group of the role's name.
 fn start(cluster: &Cluster, role: &str) -> Running {
-    cluster.create_topic(role, &[&[2, 3, 1]], &[]);
+    // Only a retention that was chosen counts from the records' timestamps.
+    let configs: &[_] = match role {
+        "seconds" | "stored" => &[("retention.ms", "604800000")],
+        _ => &[],
+    };
+    cluster.create_topic(role, &[&[2, 3, 1]], configs);
     let mut command = librdkafka("quiet.py");
     command.args([&cluster.bootstrap(), role, role]);
     Running::start(command)

@@ -85,18 +85,24 @@ const IN_APACHE_KAFKA: &str = "
     a streams-beat => epoch=2 status=[] active=[0:0] standby=[1:0]
 ";
 
-/// The first heartbeat after loading compares the stored hash of the topics with the broker's own.
+/// The first heartbeat after loading compares the stored hash of the topics with the broker's own. Highwater answers it
+/// with the member's assignment, and repeats a revocation until it is acknowledged.
 const UNCHANGED_IN_HIGHWATER: &str = "
     group stable
+    a beat => ok
     a beat => interval=7000 assigned=null
     group revoking
+    b beat => ok
     b beat => ok id=b epoch=3 interval=5000 assigned=null
-    a beat => ok id=a epoch=2 interval=5000 assigned=null
+    a beat => ok id=a epoch=2 interval=5000
     group static
+    a beat => ok
     a beat => assigned=null
     group regex
+    a beat => ok
     a beat => assigned=null
     group mixed
+    n beat => ok
     n beat => assigned=null
     c Heartbeat => ok
     group classic

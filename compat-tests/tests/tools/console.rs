@@ -100,7 +100,7 @@ fn lines_before_a_wrong_one_are_sent() {
         let ends = both(cluster, "get-offsets", &["--topic", "part-@"]).same();
         assert_eq!(ends, "part-@:0:2\n");
         let read = ["--topic", "part-@", "--from-beginning"];
-        let all = ["--max-messages", "-1", "--timeout-ms", "6000"];
+        let all = ["--max-messages", "2"];
         let printed = both(cluster, "console-consumer", &[&read[..], &all].concat()).same();
         assert_eq!(printed, "one\ntwo\n");
     });
@@ -175,7 +175,7 @@ fn records_become_lines_alike() {
             .refused_with("Processed a total of 1 messages");
         let skipping = ["--skip-message-on-error", "--value-deserializer", &long];
         read(&[&skipping[..], &["--max-messages", "3"]].concat()).same();
-        read(&["--timeout-ms", "3000"]).same();
+        read(&["--max-messages", "-1", "--timeout-ms", "3000"]).same();
         for args in [
             &["--topic", "con-read", "--include", "con-read"][..],
             &["--topic", "con-read", "--partition", "0", "--offset", "-1"],
@@ -299,8 +299,10 @@ fn odd_lines_become_records_alike() {
             .same();
         let args = [&wrong[..], &["--sync"]].concat();
         both_plain("console-producer", &args, b"1\n2\n").refused_with("InvalidTopicException");
+        let ends = both(cluster, "get-offsets", &["--topic", "con-odd-@"]).same();
+        assert_eq!(ends, "con-odd-@:0:7\n");
         let args = ["--topic", "con-odd-@", "--from-beginning"];
-        let args = [&args[..], &["--timeout-ms", "6000"]].concat();
+        let args = [&args[..], &["--max-messages", "7"]].concat();
         let printed = both(cluster, "console-consumer", &args).same();
         let after = "after\n\n no end\u{fffd}\u{fffd}\0\n";
         assert_eq!(printed, format!("before\n\n{after}before\nknown\n"));

@@ -81,22 +81,18 @@ fn kafkas_offsets_formatters_read_consumer_offsets() {
             (member.said().records.len() == 5).then_some(())
         });
         member.leave();
+        let topic = ["--topic", "__consumer_offsets"];
+        let ends = try_tool(broker, "get-offsets", &topic, b"").out;
+        // Only this group has written there.
+        let written = ends.lines().find(|line| !line.ends_with(":0"));
+        let written = written.and_then(|line| line.split_once(':')?.1.split_once(':'));
+        let (partition, count) = written.expect("a partition with records");
         let formatted = |formatter: &str| {
-            let group = unique("formatter");
             let class = format!("org.apache.kafka.tools.consumer.{formatter}");
-            let args = [
-                "--topic",
-                "__consumer_offsets",
-                "--from-beginning",
-                "--timeout-ms",
-                "10000",
-                // It would read its own commits and never time out.
-                "--command-property",
-                "enable.auto.commit=false",
-            ];
-            let own = ["--group", &group, "--formatter", &class];
-            // The tool ends with its time-out: there is no count of records to wait for.
-            let out = try_tool(broker, "console-consumer", &[&args[..], &own].concat(), b"").out;
+            let from = ["--partition", partition, "--offset", "earliest"];
+            let own = ["--max-messages", count, "--formatter", &class];
+            let args = [&topic[..], &from, &own].concat();
+            let out = try_tool(broker, "console-consumer", &args, b"").out;
             serde_json::Deserializer::from_str(&out)
                 .into_iter::<Value>()
                 .map(Result::unwrap)

@@ -85,24 +85,32 @@ const IN_APACHE_KAFKA: &str = "
     a streams-beat => epoch=2 status=[] active=[0:0] standby=[1:0]
 ";
 
-/// The first heartbeat after loading compares the stored hash of the topics with the broker's own. Highwater answers it
-/// with the member's assignment, and repeats a revocation until it is acknowledged.
+/// Only Highwater answers a member's first heartbeat after loading with its assignment.
+const REPEATED_BY_HIGHWATER: &str = "
+    group stable
+    a beat => ok id=a epoch=3 interval=7000 assigned=[t:
+    group revoking
+    b beat => ok id=b epoch=3 interval=5000 assigned=[]
+    group static
+    a beat => assigned=[u:0]
+    group regex
+    a beat => assigned=[logs-1:0]
+    group mixed
+    n beat => assigned=[t:0,1,2,3]
+";
+
+/// The first heartbeat after loading compares the stored hash of the topics with the broker's own.
 const UNCHANGED_IN_HIGHWATER: &str = "
     group stable
-    a beat => ok
     a beat => interval=7000 assigned=null
     group revoking
-    b beat => ok
     b beat => ok id=b epoch=3 interval=5000 assigned=null
-    a beat => ok id=a epoch=2 interval=5000
+    a beat => ok id=a epoch=2 interval=5000 assigned=REVOKING
     group static
-    a beat => ok
     a beat => assigned=null
     group regex
-    a beat => ok
     a beat => assigned=null
     group mixed
-    n beat => ok
     n beat => assigned=null
     c Heartbeat => ok
     group classic
@@ -293,7 +301,13 @@ fn pass_through(middle: BrokerKind) {
     kafka.stop().unwrap();
 
     let mut highwater = Broker::start(middle, options).unwrap();
-    go_on(&mut script, &highwater, &described, UNCHANGED_IN_HIGHWATER);
+    // Highwater also repeats a revocation until it is acknowledged.
+    let (repeated, revoking) = match middle {
+        BrokerKind::Highwater => (REPEATED_BY_HIGHWATER, "[u:0]"),
+        BrokerKind::ApacheKafka => ("", "null"),
+    };
+    let heartbeats = repeated.to_owned() + &UNCHANGED_IN_HIGHWATER.replace("REVOKING", revoking);
+    go_on(&mut script, &highwater, &described, &heartbeats);
     run(&mut script, IN_HIGHWATER);
     let described = description(&mut script);
     highwater.stop().unwrap();

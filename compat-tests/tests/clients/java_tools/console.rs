@@ -82,7 +82,7 @@ fn kafkas_offsets_formatters_read_consumer_offsets() {
         });
         member.leave();
         let topic = ["--topic", "__consumer_offsets"];
-        let ends = try_tool(broker, "get-offsets", &topic, b"").out;
+        let ends = tool(broker, "get-offsets", &topic);
         // Only this group has written there.
         let written = ends.lines().find(|line| !line.ends_with(":0"));
         let written = written.and_then(|line| line.split_once(':')?.1.split_once(':'));

@@ -8,7 +8,8 @@
 //! - A setting that keeps more data than its default is noted for its broker, until that broker states another value.
 //!   A registration that leaves the setting out changes nothing.
 //! - Apache Kafka's controllers write no notes. Under them, a broker [states itself](to_repeat) what would be noted.
-//! - A broker that joins the cluster gets the notes that most others have. No broker changes those of another.
+//! - A broker that joins the cluster gets the notes that most others have, unless it has wider ones from before it was
+//!   unregistered. No broker changes those of another.
 //! - A stated `min.insync.replicas` only raises the stored one, and never one that an operator has set at run time.
 //!   Eligible leader replicas stay: nothing is committed under the higher minimum that would not be under the lower.
 //!
@@ -127,7 +128,7 @@ pub fn in_force(image: &ClusterImage, id: BrokerId) -> BTreeMap<&str, &str> {
 /// The settings that broker `id` has to state if it leaves them out, because its controller may write no notes.
 ///
 /// `current` is the metadata of the active controller, if the broker has it. What the broker has `on_disk` may be out
-/// of date. If it was unregistered, it keeps its values, and takes the usual ones where it has none or a lower limit.
+/// of date.
 pub fn to_repeat<'a>(
     on_disk: &'a ClusterImage,
     current: Option<&'a ClusterImage>,
@@ -140,14 +141,24 @@ pub fn to_repeat<'a>(
     if current.broker(id).is_some() {
         return own(current);
     }
-    let mut values = usual(current);
-    for (key, value) in in_force(on_disk, id) {
+    let values = on_joining(current, in_force(on_disk, id));
+    let stated = values.into_iter().map(|(key, value)| (key, Some(value)));
+    stated.collect()
+}
+
+/// The values of a broker that is not registered: its `own` from an earlier membership, and the usual ones where it
+/// has none or a lower limit.
+fn on_joining<'a>(
+    image: &'a ClusterImage,
+    own: BTreeMap<&'a str, &'a str>,
+) -> BTreeMap<&'a str, &'a str> {
+    let mut values = usual(image);
+    for (key, value) in own {
         if (values.get(key)).is_none_or(|usual| width(usual) <= width(value)) {
             values.insert(key, value);
         }
     }
-    let stated = values.into_iter().map(|(key, value)| (key, Some(value)));
-    stated.collect()
+    values
 }
 
 /// The changes that would make `wanted` the notes of broker `id`.
@@ -197,11 +208,8 @@ pub(super) fn on_registration(
 ) -> Vec<MetadataRecord> {
     let mut brokers = registered(image);
     let is_new = brokers.insert(id, statements(features)).is_none();
-    let before = if is_new {
-        usual(image)
-    } else {
-        kept(image, id)
-    };
+    let own = kept(image, id);
+    let before = if is_new { on_joining(image, own) } else { own };
     let mut records = kept_records(image, id, &overlaid(before, features));
     records.extend(minimums(image, &brokers, None));
     records

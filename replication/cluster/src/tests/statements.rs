@@ -50,6 +50,14 @@ fn started_unnoted(image: &ClusterImage, id: i32, stated: &[Statement]) -> Clust
     apply(image, &[registration_record(request, epoch, None).into()])
 }
 
+fn unregistered(image: &ClusterImage, id: i32) -> ClusterImage {
+    let gone = UnregisterBrokerRecord {
+        broker_id: id,
+        broker_epoch: image.broker(BrokerId(id)).expect("registered").epoch.0,
+    };
+    apply(image, &[gone.into()])
+}
+
 fn remembered(image: &ClusterImage) -> Vec<(i32, &str)> {
     let of = |id| Some((id, *kept(image, BrokerId(id)).get(RETENTION)?));
     (1..=4).filter_map(of).collect()
@@ -110,12 +118,20 @@ fn where_two_brokers_differ_a_new_one_takes_what_keeps_most() {
 #[test]
 fn the_successor_of_the_only_broker_takes_its_value() {
     let image = started(&cluster_of(&[]), 1, &[keeps(Some("-1"))]);
-    let gone = UnregisterBrokerRecord {
-        broker_id: 1,
-        broker_epoch: image.broker(BrokerId(1)).expect("registered").epoch.0,
-    };
-    let image = started(&apply(&image, &[gone.into()]), 2, &[]);
+    let image = started(&unregistered(&image, 1), 2, &[]);
     assert!(remembered(&image).contains(&(2, "-1")));
+}
+
+#[test]
+fn an_unregistered_broker_comes_back_with_the_wider_of_its_value_and_the_others() {
+    let (month, always) = (Some("2592000000"), Some("-1"));
+    for (own, of_others) in [(always, month), (month, always), (always, None)] {
+        let image = started(&cluster_of(&[]), 1, &[keeps(own)]);
+        let image = started(&image, 2, &[keeps(of_others)]);
+        let image = unregistered(&image, 1);
+        assert!(remembered(&started(&image, 1, &[])).contains(&(1, "-1")));
+        assert!(kept(&started(&image, 1, &[keeps(None)]), BrokerId(1)).is_empty());
+    }
 }
 
 #[test]

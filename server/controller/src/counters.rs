@@ -11,8 +11,6 @@ pub struct QuorumCounters {
     pub appended_records: Counter,
     /// Records that this node has received from a leader.
     pub fetched_records: Counter,
-    /// Parts of snapshots that this node has fetched as an observer.
-    pub fetched_snapshot_parts: Counter,
     /// Entries that this node has proposed and seen committed.
     pub commits: Counter,
     /// Total microseconds from proposing those entries until they were applied.

@@ -51,7 +51,10 @@ impl Membership {
         let mut request = registration.request;
         let incarnation_id = request.incarnation_id;
         let (settings, on_disk) = (Arc::clone(&broker.config), Arc::clone(on_disk));
-        let fetched = metadata.fetched();
+        let handle = broker.controller.clone();
+        let lifecycle = BrokerLifecycle::new(config.lifecycle(), &handle);
+        let waiting = Arc::clone(&lifecycle);
+        let fetched = metadata.fetched(move || waiting.on_fetching_metadata());
         let request = async move {
             // The new registration replaces the last one, which may be the only place that has a retention.
             let fetched = fetched.await;
@@ -61,8 +64,6 @@ impl Membership {
             request
         };
         let request = request.boxed().shared();
-        let handle = broker.controller.clone();
-        let lifecycle = BrokerLifecycle::new(config.lifecycle(), &handle);
         lifecycle.report_cordoned(&broker.replicas);
         if let Some(controller) = metadata.controller()
             && controller.started_alone()

@@ -131,11 +131,14 @@ impl MetadataSource {
     }
 
     /// The metadata, once an observer has caught up with the active controller. A controller has `None` at once.
-    pub(super) fn fetched(&self) -> BoxFuture<'static, Option<Arc<ClusterImage>>> {
+    pub(super) fn fetched(
+        &self,
+        on_progress: impl Fn() + Send + 'static,
+    ) -> BoxFuture<'static, Option<Arc<ClusterImage>>> {
         let Part::Observer(observer) = &self.part else {
             return Box::pin(std::future::ready(None));
         };
-        let (caught_up, handle) = (observer.until_caught_up(), self.handle.clone());
+        let (caught_up, handle) = (observer.until_caught_up(on_progress), self.handle.clone());
         Box::pin(async move {
             caught_up.await;
             Some(handle.image())

@@ -168,6 +168,11 @@ impl BrokerLifecycle {
         self.notify(|lifecycle, now_ms| lifecycle.on_registered(epoch.0, now_ms));
     }
 
+    /// More of the metadata that the registration waits for has arrived, so its timeout begins anew.
+    pub fn on_fetching_metadata(&self) {
+        self.update(Lifecycle::on_fetching_metadata);
+    }
+
     /// The broker is ready to lead and to serve: from now on it asks to be unfenced.
     pub fn set_ready_to_unfence(&self) {
         self.notify(Lifecycle::on_ready_to_unfence);
@@ -241,20 +246,12 @@ impl BrokerLifecycle {
         let mut offset = controller.publisher().published_offset();
         let mut outage = Outage::default();
         let mut in_flight: Option<BoxFuture<'static, Outcome>> = None;
-        let (mut cordoned, mut gives_way, mut fetched) = (None, false, 0);
+        let (mut cordoned, mut gives_way) = (None, false);
         loop {
             let published = *offset.borrow_and_update();
             let now_cordoned = (self.directories.get()).map(|it| it.cordoned_directory_ids());
             let was_cordoned = std::mem::replace(&mut cordoned, now_cordoned);
-            let counters = controller.quorum().counters();
-            let now_fetched =
-                counters.fetched_records.get() + counters.fetched_snapshot_parts.get();
-            let was_fetched = std::mem::replace(&mut fetched, now_fetched);
-            let is_fetching = fetched != was_fetched && registration.peek().is_none();
             let communication = self.update(|lifecycle, now_ms| {
-                if is_fetching {
-                    lifecycle.on_fetching_metadata(now_ms);
-                }
                 if cordoned != was_cordoned {
                     lifecycle.on_change_to_report(now_ms);
                 }

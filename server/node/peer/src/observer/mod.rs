@@ -109,12 +109,17 @@ impl MetadataObserver {
         })
     }
 
-    /// Waits until it has once published all that the active controller had committed.
-    pub fn until_caught_up(&self) -> impl Future<Output = ()> + use<> {
-        let has_caught_up = self.has_caught_up.clone();
+    /// Waits until it has once published all that the active controller had committed. Until then, it calls
+    /// `on_progress` whenever more has arrived.
+    pub fn until_caught_up<F: Fn()>(&self, on_progress: F) -> impl Future<Output = ()> + use<F> {
+        let sender = self.has_caught_up.clone();
         async move {
-            // The sender lives as long as this future.
-            let _ = has_caught_up.subscribe().wait_for(|it| *it).await;
+            let mut has_caught_up = sender.subscribe();
+            while !*has_caught_up.borrow_and_update() {
+                // The sender lives as long as this future.
+                let _ = has_caught_up.changed().await;
+                on_progress();
+            }
         }
     }
 
@@ -142,6 +147,7 @@ struct Observer {
     uncommitted: Uncommitted,
     /// What the leader reported last; -1 for nothing yet.
     high_watermark: i64,
+    /// While it is false, its receivers are woken whenever more metadata has arrived.
     has_caught_up: watch::Sender<bool>,
     client_config: Arc<ClientConfig>,
     client: Option<Arc<Client>>,
@@ -414,6 +420,9 @@ impl Observer {
         }
         let fetched = self.uncommitted.end_offset().abs_diff(end_before);
         self.view.counters().fetched_records.add(fetched);
+        if fetched > 0 {
+            self.report_progress();
+        }
         for batches in self.uncommitted.commit(high_watermark) {
             let append = || self.replica.append(&batches, leader_epoch, now_ms());
             match self.reserve.write_when_full(append) {
@@ -430,6 +439,10 @@ impl Observer {
             self.reserve_due = self.reserve.keep();
         }
         Ok(())
+    }
+
+    fn report_progress(&self) {
+        self.has_caught_up.send_if_modified(|it| !*it);
     }
 
     /// On a full disk the same is tried again later; nothing else mends itself.
@@ -534,7 +547,7 @@ impl Observer {
                 sleep(FAILURE_BACKOFF).await;
                 return None;
             }
-            self.view.counters().fetched_snapshot_parts.add(1);
+            self.report_progress();
             content.extend_from_slice(&part.bytes);
             if content.len() as i64 == part.size {
                 return Some(content.freeze());

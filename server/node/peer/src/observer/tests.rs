@@ -204,6 +204,21 @@ async fn a_snapshot_is_fetched_part_by_part_and_the_log_goes_on_behind_it() {
     );
 }
 
+// The only thread serves the controllers too, so no part arrives before the test waits.
+#[tokio::test]
+async fn the_parts_of_a_snapshot_are_reported_as_progress() {
+    let written = tempfile::tempdir().unwrap();
+    let (id, content) = snapshot_of(written.path(), &["a", "b", "c"]);
+    let fixture = Fixture::start(|quorum| quorum.begin_after(id, content)).await;
+    let seen = Mutex::new(Vec::new());
+    let on_progress = || seen.lock().push(names(&fixture.node.publisher.image()));
+    let observer = fixture.observer.as_ref().unwrap();
+    let caught_up = observer.until_caught_up(on_progress);
+    tokio::time::timeout(PATIENCE, caught_up).await.unwrap();
+    assert!(seen.lock()[0].is_empty());
+    assert_eq!(names(&fixture.node.publisher.image()), ["a", "b", "c"]);
+}
+
 /// A snapshot with these topics, as the controller writes it.
 fn snapshot_of(dir: &std::path::Path, topics: &[&str]) -> (SnapshotId, Bytes) {
     let records: Vec<_> = topics.iter().map(|name| topic(name)).collect();

@@ -27,6 +27,9 @@ pub enum StorageError {
     /// A file's contents are invalid.
     #[error("{path} is corrupt: {reason}", path = path.display())]
     Corrupt { path: PathBuf, reason: String },
+    /// Work on a log has panicked, which says nothing about its files. The panic hook has logged where.
+    #[error("a bug in Highwater has interrupted work on {dir}; see the panic in the broker's log", dir = dir.display())]
+    Panicked { dir: PathBuf },
     /// Another process, or another broker in this one, uses the directory.
     #[error("{path} is in use by another broker", path = path.display())]
     DirectoryInUse {

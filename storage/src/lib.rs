@@ -58,7 +58,7 @@
 //! | journal | the files by which one sync makes the appends to many logs of a directory durable |
 //! | recovery mark | a file that tells how far writeback has come, so that a start after a killed process verifies less |
 //! | gap, hole | offsets that no batch has: a gap was left by compaction, a hole by the loss of a file |
-//! | damage, flaw | bytes of a segment that are no sound batch, and the offsets that they hide |
+//! | damage | bytes of a segment that are no sound batch, and the offsets that they hide |
 //! | scrub | to read a log from the device and not from the page cache, so that damage is found before a reader meets it |
 //! | retired | of a segment or file: replaced or deleted, while readers may still hold it |
 

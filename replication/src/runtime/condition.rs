@@ -4,7 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use highwater_storage::BrokerId;
-use highwater_storage::log::DamagedBatches;
+use highwater_storage::log::Damage;
+
+use crate::state::repair::Copies;
 
 /// What keeps a replica from appending, fetching, serving or compacting. The texts are errors.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,7 +25,7 @@ pub enum Obstacle {
     /// It answers with an error, or with damaged records.
     FetchRefused(String),
     /// The first of the log's damage.
-    Damaged(DamagedBatches),
+    Damaged(Damage, Copies),
     CompactionFails(String),
 }
 

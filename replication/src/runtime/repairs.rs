@@ -1,19 +1,18 @@
-//! Repairs the damage that reads have found in this broker's logs, with batches from any other replica.
+//! Carries out [the repair](crate::state::repair) of the damage that reads have found in this broker's logs.
 //!
 //! The fetches have the replica id -2, which followers serve too. So neither the leader nor the ISR
 //! changes, and replicas that are damaged in different places mend each other. Only a log that the others have compacted
 //! differently is copied anew, for which a leader first [hands over](crate::cluster::handovers).
 
-use std::collections::BTreeMap;
-use std::mem::discriminant;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt};
 use highwater_host::{clock, task};
-use highwater_storage::log::{Copies, DamagedBatches, Likeness};
-use highwater_storage::record_batch::{BatchHeader, Batches, verify_crc};
+use highwater_storage::log::{Damage, PatchSource};
+use highwater_storage::record_batch::{BatchHeader, Batches};
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch, Log, StorageError, TopicId};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
@@ -24,9 +23,10 @@ use super::leader_endpoint::{
     FetchPartition, FetchRequest, FetchedRecords, LeaderEndpoint, LeaderEndpointFactory,
     TopicIdPartition,
 };
+use super::offset_watch::OffsetWatch;
 use crate::cluster::handovers::Handovers;
 use crate::state::follower::{FetchPosition, LeaderError};
-use crate::state::repair::{Compacted, Tries, likeness};
+use crate::state::repair::{Attempt, Compacted, Copies, Fetched, Patch, Peers, RepairStep, Tries};
 
 /// The replica id of a fetch that is meant for this very replica.
 const DEBUGGING_REPLICA: BrokerId = BrokerId(-2);
@@ -34,14 +34,16 @@ const CORRUPT_MESSAGE: i16 = 2;
 const FETCH_BYTES: i32 = 1 << 20;
 /// A broker that hangs must not keep the others from being asked.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-/// Damage in a log that was never compacted is repaired in parts of about this size.
-const PART_BYTES: usize = 16 << 20;
 /// A replica that cannot read the first of some offsets either is asked for so many of the others.
 const PROBES: i64 = 16;
 /// So many logs are repaired at a time.
 const AT_ONCE: usize = 4;
 
 pub(super) type Key = (TopicId, i32);
+
+fn key_of(topic_id: TopicId, log: &Log) -> Key {
+    (topic_id, log.topic_partition().partition)
+}
 
 /// The logs with damage.
 #[derive(Debug, Default)]
@@ -50,12 +52,26 @@ pub(super) struct Repairs {
     added: Notify,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Damaged {
     log: Weak<Log>,
     is_taken: bool,
     /// Notified when more damage is found.
     found: Arc<Notify>,
+    /// What the other replicas have of each damage, by its serial.
+    copies: BTreeMap<u64, Copies>,
+    /// The consumers that may wait at the damage.
+    consumers: Arc<OffsetWatch>,
+}
+
+impl Damaged {
+    fn is_of(&self, log: &Log) -> bool {
+        std::ptr::eq(self.log.as_ptr(), log)
+    }
+
+    fn copies_of(&self, damage: &Damage) -> Copies {
+        self.copies.get(&damage.serial).copied().unwrap_or_default()
+    }
 }
 
 /// What the attempts have found since the damage of a log last changed.
@@ -69,36 +85,63 @@ struct Attempts {
 /// Has a follower ask its leader anew, since a fetch session does not mention a partition in which nothing happens.
 pub(super) type Refetch = Arc<dyn Fn(Key) + Send + Sync>;
 
-/// What another replica has of some offsets.
-enum Answer {
-    /// With what counts if they do not fit.
-    Batches(Vec<u8>, Likeness, Copies),
-    Other(Copies),
-}
-
 impl Repairs {
-    /// Has the damage repaired that is found in `log` from now on, or is known already.
-    pub(super) fn watch(self: &Arc<Self>, topic_id: TopicId, log: &Arc<Log>) {
-        let key = (topic_id, log.topic_partition().partition);
+    /// Has the damage repaired that is found in `log` from now on, or is known already. `consumers` are woken when it
+    /// is gone, or more is known of its copies.
+    pub(super) fn watch(
+        self: &Arc<Self>,
+        topic_id: TopicId,
+        log: &Arc<Log>,
+        consumers: &Arc<OffsetWatch>,
+    ) {
+        let key = key_of(topic_id, log);
         let (repairs, weak) = (Arc::clone(self), Arc::downgrade(log));
+        let (waiting, consumers) = (Arc::clone(consumers), Arc::clone(consumers));
+        log.on_damage_gone(move || waiting.wake_all());
         log.on_damage(move || {
             let mut logs = repairs.logs.lock();
-            let damaged = logs.entry(key).or_insert_with(|| Damaged {
-                log: Weak::new(),
-                is_taken: false,
-                found: Arc::default(),
-            });
-            damaged.log = weak.clone();
+            let damaged = logs.entry(key).or_default();
+            if !damaged.log.ptr_eq(&weak) {
+                damaged.copies.clear();
+            }
+            (damaged.log, damaged.consumers) = (weak.clone(), Arc::clone(&consumers));
             damaged.found.notify_one();
             repairs.added.notify_one();
         });
+    }
+
+    /// What the other replicas are known to have of `damage` in `log`.
+    pub(super) fn copies_of(&self, topic_id: TopicId, log: &Log, damage: &Damage) -> Copies {
+        let logs = self.logs.lock();
+        let damaged = logs.get(&key_of(topic_id, log)).filter(|it| it.is_of(log));
+        damaged.map_or_else(Copies::default, |it| it.copies_of(damage))
+    }
+
+    fn note_copies(&self, topic_id: TopicId, log: &Log, damage: &Damage, copies: Copies) {
+        let mut logs = self.logs.lock();
+        let Some(damaged) = logs
+            .get_mut(&key_of(topic_id, log))
+            .filter(|it| it.is_of(log))
+        else {
+            return;
+        };
+        if damaged
+            .copies
+            .insert(damage.serial, copies)
+            .unwrap_or_default()
+            != copies
+        {
+            let consumers = Arc::clone(&damaged.consumers);
+            drop(logs);
+            consumers.wake_all();
+        }
     }
 
     /// For each damaged log that has to be copied anew, the replica to copy it from. Does not touch the disk.
     pub(super) fn sources(&self) -> Handovers {
         let source = |(key, damaged): (&Key, &Damaged)| {
             let mut damage = damaged.log.upgrade()?.damage().into_iter();
-            damage.find_map(|it| match it.copies {
+            damage.find_map(|it| match damaged.copies_of(&it) {
                 Copies::WholeLog(broker) => Some((*key, broker)),
                 _ => None,
             })
@@ -117,13 +160,17 @@ impl Repairs {
         }
     }
 
-    /// The log at `key`, if it is open and still has damage. Otherwise it is forgotten.
+    /// The log at `key`, if it is open and still has damage. Damage that is gone is forgotten, and so is such a log.
     fn still_damaged(&self, key: Key) -> Option<Arc<Log>> {
         let mut logs = self.logs.lock();
-        let log = logs.get(&key).and_then(|it| it.log.upgrade());
-        let log = log.filter(|log| !log.damage().is_empty());
-        if log.is_none() {
+        let damaged = logs.get_mut(&key)?;
+        let log = damaged.log.upgrade();
+        let serials =
+            BTreeSet::from_iter(log.iter().flat_map(|log| log.damage()).map(|it| it.serial));
+        damaged.copies.retain(|serial, _| serials.contains(serial));
+        if serials.is_empty() {
             logs.remove(&key);
+            return None;
         }
         log
     }
@@ -197,81 +244,59 @@ impl Repairer {
         Ok(has_changed)
     }
 
+    /// Carries out one [`Attempt`]. Returns whether `damage` was repaired, in whole or in part.
     async fn try_one(
         &self,
         topic_id: TopicId,
         log: &Arc<Log>,
-        damage: &DamagedBatches,
+        damage: &Damage,
         attempts: &mut Attempts,
     ) -> Result<bool, StorageError> {
         let (topic_partition, offsets) = (log.topic_partition(), &damage.offsets);
-        let repair = |batches: Vec<u8>, likeness| {
-            let offsets = offsets.clone();
-            on_disk(log, move |log| {
-                log.repair(&offsets, &batches, likeness, clock::now_ms())
-            })
-        };
-        // Deleted records need no copy, but they would stop compaction.
-        if offsets.end <= log.log_start_offset() {
-            return repair(Vec::new(), Likeness::Unknown).await;
-        }
-        let (others, sources) = self.other_replicas(topic_id, topic_partition.partition);
-        let (mut copies, mut differing) = (Copies::None, Vec::new());
-        if !others.is_empty() && !attempts.tries.are_enough() {
-            copies = Copies::Unknown;
-        }
-        for broker in others {
-            let theirs = match self.copy_from(broker, topic_id, log, offsets).await? {
-                Answer::Batches(batches, likeness, otherwise) => {
-                    if repair(batches, likeness).await? {
-                        tracing::warn!(
-                            %topic_partition, first_offset = offsets.start, next_offset = offsets.end, from = %broker,
-                            "repaired damaged batches with a copy from another replica; check the disk"
-                        );
+        let (repairs, key) = (&self.context.repairs, key_of(topic_id, log));
+        let before = repairs.copies_of(topic_id, log, damage);
+        let mut attempt = Attempt::new(
+            damage,
+            log.log_start_offset(),
+            self.peers(key),
+            attempts.tries,
+            before,
+        );
+        let copies = loop {
+            match attempt.next_step() {
+                RepairStep::Remove => {
+                    return repair(log, offsets, Vec::new(), PatchSource::Unknown).await;
+                }
+                RepairStep::PatchFrom(broker) => {
+                    match self.patch_from(broker, topic_id, log, offsets).await? {
+                        Ok(()) => return Ok(true),
+                        Err(copies) => attempt.on_no_patch(copies),
+                    }
+                }
+                RepairStep::Believe => {
+                    let offsets = offsets.clone();
+                    if on_disk(log, move |log| log.believe_batches(&offsets)).await? {
                         return Ok(true);
                     }
-                    otherwise
                 }
-                Answer::Other(copies) => copies,
-            };
-            if theirs == Copies::Differing(broker) && sources.contains(&broker) {
-                differing.push(broker);
+                RepairStep::CheckReadable(broker) => {
+                    let offset = attempts.readable_below.entry(broker).or_default();
+                    if self.is_readable_on(broker, topic_id, log, offset).await {
+                        attempt.on_readable(broker);
+                    }
+                }
+                RepairStep::End(copies) => break copies,
             }
-            copies = copies.max(theirs);
-        }
-        if copies == Copies::None {
-            let offsets = offsets.clone();
-            if on_disk(log, move |log| log.believe_batches(&offsets)).await? {
-                return Ok(true);
-            }
-        }
-        // The controller may refuse the successor that was named, so all get their turn.
-        let has_had_turn =
-            |id: BrokerId| attempts.tries.are_enough() && Copies::WholeLog(id) <= damage.copies;
-        differing.sort_by_key(|id| (has_had_turn(*id), *id));
-        for broker in differing {
-            // A new copy takes this log's sound batches away from its source, which may need some.
-            let offset = attempts.readable_below.entry(broker).or_default();
-            if self.is_readable_on(broker, topic_id, log, offset).await {
-                copies = Copies::WholeLog(broker);
-                break;
-            }
-        }
-        if discriminant(&copies) != discriminant(&damage.copies) && copies != Copies::Unknown {
+        };
+        if attempt.is_worth_logging() {
             tracing::error!(
                 %topic_partition, first_offset = offsets.start, next_offset = offsets.end,
                 "cannot repair damaged batches: {copies}"
             );
         }
-        log.note_copies(offsets.start, copies);
-        // Later tries repeat it, since the disk may have had no room for the copy.
-        if matches!(copies, Copies::WholeLog(_))
-            && (copies != damage.copies || attempts.tries.are_enough())
-        {
-            let (refetch, key) = (
-                Arc::clone(&self.refetch),
-                (topic_id, topic_partition.partition),
-            );
+        repairs.note_copies(topic_id, log, damage, copies);
+        if attempt.needs_refetch() {
+            let refetch = Arc::clone(&self.refetch);
             on_disk(log, move |_| {
                 refetch(key);
                 Ok(())
@@ -302,88 +327,60 @@ impl Repairer {
         true
     }
 
-    /// Also returns those from which the log could be copied anew: the leader, or for the leader its in-sync followers.
-    fn other_replicas(&self, topic_id: TopicId, index: i32) -> (Vec<BrokerId>, Vec<BrokerId>) {
+    fn peers(&self, (topic_id, index): Key) -> Peers {
         let (image, local) = (self.context.image(), self.context.local_broker());
-        let Some(partition) = image
-            .topic_by_id(topic_id)
-            .and_then(|it| it.partition(index))
-        else {
-            return Default::default();
-        };
-        let others = partition.replicas.iter().filter(|id| **id != local);
-        let sources = match partition.leader {
-            Some(leader) if leader == local => partition.isr.to_vec(),
-            leader => Vec::from_iter(leader),
-        };
-        (others.copied().collect(), sources)
+        let partition = (image.topic_by_id(topic_id)).and_then(|it| it.partition(index));
+        partition.map_or_else(Peers::default, |it| {
+            Peers::of(local, &it.replicas, it.leader, &it.isr)
+        })
     }
 
-    /// What the replica on `broker` has of the `offsets` of `log`.
-    async fn copy_from(
+    /// Repairs the `offsets` of `log` with the batches of the replica on `broker`, or tells what that has of them.
+    async fn patch_from(
         &self,
         broker: BrokerId,
         topic_id: TopicId,
         log: &Arc<Log>,
         offsets: &Range<i64>,
-    ) -> Result<Answer, StorageError> {
+    ) -> Result<Result<(), Copies>, StorageError> {
         let removed_below = log.removals().below;
         let own = (log.was_compacted() || removed_below > 0).then(|| Compacted {
             clean_below: log.clean_below(),
             removed_below,
         });
-        let (mut batches, mut alike, mut told) = (Vec::new(), None, None);
-        let mut offset = offsets.start.max(log.log_start_offset());
-        while offset < offsets.end
-            && (own.is_some() || told.is_some() || batches.len() < PART_BYTES)
-        {
-            let fetched = match self.fetch(broker, topic_id, log, offset).await {
-                Some(Ok(fetched)) => fetched,
+        let mut patch = Patch::new(offsets, log.log_start_offset(), own);
+        while let Some(offset) = patch.next_offset() {
+            match self.fetch(broker, topic_id, log, offset).await {
+                Some(Ok(fetched)) => patch.on_response(&fetched.records, fetched.removals),
                 Some(Err(LeaderError::Other(CORRUPT_MESSAGE) | LeaderError::OffsetOutOfRange)) => {
                     break;
                 }
-                None | Some(Err(_)) => return Ok(Answer::Other(Copies::Silent(broker))),
-            };
-            let now = likeness(own, fetched.removals, offsets.end);
-            alike = Some(if alike.is_none_or(|it| it == now) {
-                now
-            } else {
-                Likeness::Unknown
-            });
-            told = fetched.removals;
-            let before = offset;
-            for (header, batch) in Batches::new(&fetched.records).map_while(Result::ok) {
-                if header.base_offset < offsets.end {
-                    batches.extend_from_slice(batch);
-                }
-                offset = offset.max(header.next_offset());
-            }
-            if offset == before {
-                break;
+                None | Some(Err(_)) => return Ok(Err(Copies::Silent(broker))),
             }
         }
-        if let (Some(Likeness::CompactedAlike), Some(told)) = (alike, told) {
+        if let Some(told) = patch.inherited() {
             let (offsets, whole_from) = (offsets.clone(), told.whole_from.unwrap_or(0));
             let prepare =
                 move |log: &Log| log.prepare_for_compacted_copy(&offsets, told.below, whole_from);
             if !on_disk(log, prepare).await? {
-                alike = Some(Likeness::Unknown);
+                patch.on_not_inherited();
             }
         }
-        let is_sound =
-            || Batches::new(&batches).all(|it| it.is_ok_and(|it| verify_crc(it.1).is_ok()));
-        Ok(match alike {
-            Some(Likeness::CompactedAlike) if offset < offsets.end => {
-                Answer::Batches(batches, Likeness::CompactedPart, Copies::None)
+        let (batches, source, otherwise) = match patch.finish(broker) {
+            Fetched::Batches(batches, source, otherwise) => (batches, source, otherwise),
+            Fetched::Useless => return Ok(Err(Copies::None)),
+            Fetched::Unreadable(offsets) => {
+                return Ok(Err(self.probe(broker, topic_id, log, offsets).await));
             }
-            // A part that happens to have the size of the whole must not pass for it.
-            Some(Likeness::Unknown) if offset < offsets.end => Answer::Other(Copies::None),
-            Some(Likeness::Unknown) if is_sound() => {
-                Answer::Batches(batches, Likeness::Unknown, Copies::Differing(broker))
-            }
-            Some(alike) => Answer::Batches(batches, alike, Copies::None),
-            None => Answer::Other(self.probe(broker, topic_id, log, offset..offsets.end).await),
-        })
+        };
+        if !repair(log, offsets, batches, source).await? {
+            return Ok(Err(otherwise));
+        }
+        tracing::warn!(
+            topic_partition = %log.topic_partition(), first_offset = offsets.start, next_offset = offsets.end,
+            from = %broker, "repaired damaged batches with a copy from another replica; check the disk"
+        );
+        Ok(Ok(()))
     }
 
     /// Whether the replica on `broker`, which cannot read the first of the `offsets`, can read later ones.
@@ -462,6 +459,20 @@ impl Repairer {
     }
 }
 
+/// See [`Log::repair`].
+async fn repair(
+    log: &Arc<Log>,
+    offsets: &Range<i64>,
+    batches: Vec<u8>,
+    source: PatchSource,
+) -> Result<bool, StorageError> {
+    let offsets = offsets.clone();
+    on_disk(log, move |log| {
+        log.repair(&offsets, &batches, source, clock::now_ms())
+    })
+    .await
+}
+
 /// Runs `work` on a thread that may wait for the disk.
 async fn on_disk<T: Send + 'static>(
     log: &Arc<Log>,
@@ -469,5 +480,5 @@ async fn on_disk<T: Send + 'static>(
 ) -> Result<T, StorageError> {
     let worked_on = Arc::clone(log);
     let done = task::spawn_blocking(move || work(&worked_on)).await;
-    done.unwrap_or_else(|panic| Err(StorageError::corrupt(log.dir(), panic.to_string())))
+    done.unwrap_or_else(|_| Err(StorageError::Panicked { dir: log.dir() }))
 }

@@ -31,7 +31,7 @@ pub mod leader;
 pub mod leadership;
 pub(crate) mod missing_log;
 pub mod removals;
-pub(crate) mod repair;
+pub mod repair;
 pub mod replica;
 pub mod replica_progress;
 pub mod replication_quota;

@@ -221,7 +221,8 @@ impl Cluster {
                     let log = replica.log();
                     let (committed, end) = (log.high_watermark(), log.log_end_offset());
                     let damage = log.damage().into_iter();
-                    let damage = Vec::from_iter(damage.map(|it| (it.offsets, it.copies)));
+                    let damage =
+                        Vec::from_iter(damage.map(|it| (replica.copies_of(&it), it.offsets)));
                     format!("; {id}: {committed} of {end} committed, damage {damage:?}")
                 }
                 Err(error) => format!("; {id}: {error}"),

@@ -216,7 +216,8 @@ impl Log {
             writer.producers.verifications.on_append(&header, check);
         }
         if is_sync_wanted {
-            self.owe_flush_below(placed[placed.len() - 1].1.next_offset());
+            self.syncs
+                .owe_up_to(placed[placed.len() - 1].1.next_offset());
         }
         let is_flush_due = self.publish(&mut writer, &active, &placed, origin, &config, now_ms)?;
         let is_flush_due = is_flush_due || is_sync_wanted;
@@ -314,7 +315,7 @@ impl Log {
     ) -> Result<(), StorageError> {
         if writer.tail_is_dirty {
             // The disk may have a whole batch of the failed append, which a replay of the journal would not replace.
-            self.forget_synced_place();
+            self.syncs.forget_synced_place();
             aside::run(|| active.truncate_unpublished())?;
             writer.tail_is_dirty = false;
         }
@@ -367,7 +368,7 @@ impl Log {
         let is_flush_due = writer.unflushed_records >= config.flush_messages;
         if is_flush_due {
             writer.unflushed_records = 0;
-            self.owe_flush_below(end);
+            self.syncs.owe_up_to(end);
         }
         let old_end = self.log_end_offset();
         self.freshness.on_append(old_end, now_ms);
@@ -404,7 +405,7 @@ impl Log {
                 || (config.has_flush_messages() && self.is_flush_owed())
                 || self.unflushed_offsets() >= config.flush_messages);
         if is_flush_due {
-            self.owe_flush_below(self.log_end_offset());
+            self.syncs.owe_up_to(self.log_end_offset());
         }
         AppendInfo {
             base_offset: original.first_offset(),

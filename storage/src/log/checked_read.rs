@@ -1,91 +1,17 @@
-//! Reads that [check](crate::segment::check) each batch, and the list of the damage that they have found.
-//!
-//! The list is in memory only. After a restart, the next read finds the damage again.
+//! Reads that [check](crate::segment::check) each batch, and [list](super::defects::damage) the damage that they find.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use highwater_host::aside;
-use parking_lot::Mutex;
 
-use super::retention::Callback;
+use super::defects::damage::Damage;
 use super::{Log, LogRead};
 use crate::errors::{ReadError, StorageError};
 use crate::segment::Segment;
-use crate::segment::check::{CheckedBatches, Expected, Fault, Flaw, Shape};
+use crate::segment::check::{CheckedBatches, DamagedBytes, Expected, Fault};
 use crate::segment::list::SegmentList;
-use crate::types::BrokerId;
-
-/// Offsets of a log that cannot be read, because their batches are damaged.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the offsets {} to {} in {} are damaged: {reason}", offsets.start, offsets.end - 1, file.display())]
-pub struct DamagedBatches {
-    pub offsets: Range<i64>,
-    pub file: PathBuf,
-    pub reason: String,
-    pub copies: Copies,
-    /// Whether they will be [believed](Log::believe_batches) if no replica has others.
-    pub may_be_sound: bool,
-}
-
-/// What the other replicas have of damaged batches, as far as that is [known](Log::note_copies). Of the answers of
-/// several replicas, the greatest counts.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-pub enum Copies {
-    #[error("no replica has a sound copy")]
-    None,
-    #[error(
-        "broker {0} lacks the first of them too, but has later ones, so its damage has to be given up first"
-    )]
-    Later(BrokerId),
-    #[default]
-    #[error("the other replicas are being asked for a copy")]
-    Unknown,
-    #[error(
-        "broker {0} may have a sound copy, but does not answer, or is copying the log again. If it is gone for good, reassign the partition without it"
-    )]
-    Silent(BrokerId),
-    #[error(
-        "broker {0} has a sound copy, but has compacted it differently. This replica copies the log again once it or that broker leads, and that broker is in sync and can read all of its log"
-    )]
-    Differing(BrokerId),
-    /// As `Differing`, on a replica that can read all of its log, and that leads or could take over from this one.
-    #[error(
-        "broker {0} has a sound copy, but has compacted it differently. This replica copies the log again as its follower, if its disk has room"
-    )]
-    WholeLog(BrokerId),
-}
-
-/// The damage that is known in a log.
-#[derive(Debug, Default)]
-pub(super) struct DamageList {
-    /// By first offset.
-    entries: Mutex<BTreeMap<i64, DamagedBatches>>,
-    is_any: AtomicBool,
-    on_found: Callback,
-    on_settled: Callback,
-}
-
-impl DamageList {
-    pub(super) fn is_any(&self) -> bool {
-        self.is_any.load(Ordering::Acquire)
-    }
-
-    fn change<T>(&self, change: impl FnOnce(&mut BTreeMap<i64, DamagedBatches>) -> T) -> T {
-        let mut entries = self.entries.lock();
-        let before = entries.len();
-        let result = change(&mut entries);
-        self.is_any.store(!entries.is_empty(), Ordering::Release);
-        if entries.len() < before {
-            self.on_settled.call();
-        }
-        result
-    }
-}
 
 /// What a read asks for; see [`Log::read`].
 #[derive(Debug, Clone, Copy)]
@@ -100,75 +26,53 @@ impl Log {
     /// Registers `callback` to be called whenever new damage is found, and at once if some is known. It replaces any
     /// earlier callback, and may run under the log's locks.
     pub fn on_damage(&self, callback: impl Fn() + Send + 'static) {
-        self.damage.on_found.set(callback);
-        if self.damage.is_any() {
-            self.damage.on_found.call();
-        }
+        self.defects.damage.on_found(callback);
     }
 
-    /// Registers `callback` to be called whenever known damage is gone, or its [copies](Self::note_copies) change. It
-    /// replaces any earlier callback, and may run under the log's locks.
-    pub fn on_damage_settled(&self, callback: impl Fn() + Send + 'static) {
-        self.damage.on_settled.set(callback);
+    /// Registers `callback` to be called whenever known damage is gone. It replaces any earlier callback, and may run
+    /// under the log's locks.
+    pub fn on_damage_gone(&self, callback: impl Fn() + Send + 'static) {
+        self.defects.damage.on_gone(callback);
     }
 
     /// The damage that reads have found and that is not repaired, in order of offsets. Does not touch the disk.
-    pub fn damage(&self) -> Vec<DamagedBatches> {
-        if !self.damage.is_any() {
-            return Vec::new();
-        }
-        self.damage.entries.lock().values().cloned().collect()
+    pub fn damage(&self) -> Vec<Damage> {
+        self.defects.damage.all()
     }
 
     /// Checks all of the known [damage](Self::damage) again, and returns what is left of it. May wait for the disk.
     ///
     /// # Errors
     /// When the log is closed or cannot be read.
-    pub fn check_damage_again(&self) -> Result<Vec<DamagedBatches>, StorageError> {
+    pub fn check_damage_again(&self) -> Result<Vec<Damage>, StorageError> {
         let mended = self.mended()?;
         // It may have gone without a repair, as when a read error has passed.
         if let Some(last) = mended.last().filter(|it| it.end > self.log_start_offset()) {
             self.replay_if_skipped(last)?;
         }
-        self.forget_damage(&mended);
+        self.defects.damage.forget(&mended);
         Ok(self.damage())
     }
 
     /// The listed offsets that are no longer damaged.
     pub(super) fn mended(&self) -> Result<Vec<Range<i64>>, StorageError> {
         let mut mended = Vec::new();
-        for DamagedBatches { offsets, .. } in self.damage() {
-            let found = self.flaw_at(offsets.start)?;
-            if found.is_none_or(|(_, flaw)| flaw.offsets.start != offsets.start) {
+        for Damage { offsets, .. } in self.damage() {
+            let found = self.damaged_bytes_at(offsets.start)?;
+            if found.is_none_or(|(_, damaged)| damaged.offsets.start != offsets.start) {
                 mended.push(offsets);
             }
         }
         Ok(mended)
     }
 
-    pub(super) fn forget_damage(&self, mended: &[Range<i64>]) {
-        for offsets in mended {
-            self.damage.change(|all| all.remove(&offsets.start));
-        }
-    }
-
     /// The damage that hides `offset`, also if no read has met it yet. May wait for the disk.
     ///
     /// # Errors
     /// When the log is closed or cannot be read.
-    pub fn damage_at(&self, offset: i64) -> Result<Option<DamagedBatches>, StorageError> {
-        let found = self.flaw_at(offset)?;
-        let entries = self.damage.entries.lock();
-        Ok(found.and_then(|(_, flaw)| entries.get(&flaw.offsets.start).cloned()))
-    }
-
-    /// Records what the other replicas have of the damage that begins at `offset`.
-    pub fn note_copies(&self, offset: i64, copies: Copies) {
-        if let Some(damage) = self.damage.entries.lock().get_mut(&offset)
-            && std::mem::replace(&mut damage.copies, copies) != copies
-        {
-            self.damage.on_settled.call();
-        }
+    pub fn damage_at(&self, offset: i64) -> Result<Option<Damage>, StorageError> {
+        let found = self.damaged_bytes_at(offset)?;
+        Ok(found.and_then(|(_, damaged)| self.defects.damage.beginning_at(damaged.offsets.start)))
     }
 
     /// Calls `walk` with the batches of the segment at `index`, from one before `offset` on. Those below `offset` are
@@ -194,49 +98,42 @@ impl Log {
         result
     }
 
-    /// Lets `batches` of `segment` pass `fault`. Lists and returns the flaw if it hides records.
+    /// Lets `batches` of `segment` pass `fault`. Lists and returns the bytes between if they hide records.
     pub(super) fn pass_fault(
         &self,
         segment: &Segment,
         batches: &mut CheckedBatches<'_>,
         fault: &Fault,
-    ) -> Result<Option<Flaw>, StorageError> {
-        let flaw = aside::run(|| batches.pass(fault));
+    ) -> Result<Option<DamagedBytes>, StorageError> {
+        let damaged = aside::run(|| batches.pass(fault));
         // A page that cannot be read shows as zeros.
         segment.check_readable()?;
-        Ok(flaw.hides_records().then(|| {
-            self.list_damage(segment, &flaw);
-            flaw
+        Ok(damaged.hides_records().then(|| {
+            self.list_damage(segment, &damaged);
+            damaged
         }))
     }
 
-    fn list_damage(&self, segment: &Segment, flaw: &Flaw) {
+    fn list_damage(&self, segment: &Segment, damaged: &DamagedBytes) {
         // A truncation may have changed the epochs and the log end under a reader of the segment.
         if segment.is_retired() {
             return;
         }
-        let mut damage = DamagedBatches::of(segment, flaw);
-        let is_new = self.damage.change(|all| {
-            let known = all.get(&flaw.offsets.start);
-            damage.copies = known.map_or(Copies::Unknown, |known| known.copies);
-            all.insert(flaw.offsets.start, damage.clone()).is_none()
-        });
-        if is_new {
-            let (topic_partition, position) = (&self.topic_partition, flaw.positions.start);
+        let (topic_partition, position) = (&self.topic_partition, damaged.positions.start);
+        self.defects.damage.list(Damage::of(segment.path(), damaged), |damage| {
             if damage.may_be_sound {
-                tracing::warn!(%topic_partition, offsets = ?flaw.offsets, "batches contradict the leader epoch checkpoint, and are compared with those of the other replicas");
+                tracing::warn!(%topic_partition, offsets = ?damaged.offsets, "batches contradict the leader epoch checkpoint, and are compared with those of the other replicas");
             } else {
                 tracing::error!(%topic_partition, position, "{damage}");
             }
-            self.damage.on_found.call();
-        }
+        });
     }
 
     /// The damage that hides `offset`, with its segment.
-    pub(super) fn flaw_at(
+    pub(super) fn damaged_bytes_at(
         &self,
         offset: i64,
-    ) -> Result<Option<(Arc<Segment>, Flaw)>, StorageError> {
+    ) -> Result<Option<(Arc<Segment>, DamagedBytes)>, StorageError> {
         self.check_open()?;
         let found = self.with_segments(|segments| {
             let index = segments.index_for(offset);
@@ -246,10 +143,10 @@ impl Log {
                     && let Some(batch) = batches.next()
                 {
                     if let Err(fault) = batch
-                        && let Some(flaw) = self.pass_fault(segment, batches, &fault)?
-                        && flaw.offsets.contains(&offset)
+                        && let Some(damaged) = self.pass_fault(segment, batches, &fault)?
+                        && damaged.offsets.contains(&offset)
                     {
-                        return Ok(Some((Arc::clone(segment), flaw)));
+                        return Ok(Some((Arc::clone(segment), damaged)));
                     }
                 }
                 Ok(None)
@@ -349,11 +246,11 @@ impl Log {
                 }
                 Some(Ok(_)) => {}
                 Some(Err(fault)) => {
-                    if let Some(flaw) = self.pass_fault(segment, batches, &fault)?
-                        && flaw.offsets.end > wanted.fetch_offset
-                        && flaw.offsets.start < wanted.upper_bound_offset
+                    if let Some(damaged) = self.pass_fault(segment, batches, &fault)?
+                        && damaged.offsets.end > wanted.fetch_offset
+                        && damaged.offsets.start < wanted.upper_bound_offset
                     {
-                        return Err(DamagedBatches::of(segment, &flaw).into());
+                        return Err(Damage::of(segment.path(), &damaged).into());
                     }
                 }
             }
@@ -371,23 +268,5 @@ impl Log {
             && let Some(Ok(_)) = batches.next()
         {}
         Ok(Some(start..batches.position()))
-    }
-}
-
-impl DamagedBatches {
-    pub(super) fn of(segment: &Segment, flaw: &Flaw) -> Self {
-        Self {
-            offsets: flaw.offsets.clone(),
-            file: segment.path(),
-            reason: flaw.reason.clone(),
-            copies: Copies::Unknown,
-            may_be_sound: flaw.shape == Shape::OtherEpochs,
-        }
-    }
-}
-
-impl From<DamagedBatches> for ReadError {
-    fn from(damage: DamagedBatches) -> Self {
-        Self::CorruptMessage(damage.to_string())
     }
 }

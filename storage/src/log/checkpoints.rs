@@ -10,6 +10,7 @@ use crate::checkpoint::OffsetCheckpoint;
 use crate::errors::StorageError;
 
 use super::Log;
+use super::sync_state::Unsynced;
 
 /// The guard that [`Log::expect_truncation`] returns. While it lives, the log's checkpoint entries stay lowered.
 #[derive(Debug)]
@@ -18,7 +19,7 @@ pub struct ExpectedTruncation(Arc<Log>);
 
 impl Drop for ExpectedTruncation {
     fn drop(&mut self) {
-        self.0.expected_end_offset.store(i64::MAX, Ordering::SeqCst);
+        self.0.syncs.expect_truncation(None);
         // If the truncation has not come, the next checkpoints undo the lowering.
         self.0.note_use();
     }
@@ -29,7 +30,7 @@ impl Log {
     /// recovery point and high watermark too, so that the truncations of many logs share one write. Does not wait for
     /// the disk.
     pub fn expect_truncation(self: &Arc<Self>, offset: i64) -> ExpectedTruncation {
-        self.expected_end_offset.store(offset, Ordering::SeqCst);
+        self.syncs.expect_truncation(Some(offset));
         let log_dir = &self.location().log_dir;
         for checkpoint in [&log_dir.recovery_points, &log_dir.high_watermarks] {
             let mut next_write = checkpoint.next_write();
@@ -47,7 +48,7 @@ impl Log {
         if self.is_closed.load(Ordering::Acquire) {
             offset
         } else {
-            offset.min(self.expected_end_offset.load(Ordering::SeqCst))
+            self.syncs.within_expected_end(offset)
         }
     }
 
@@ -55,10 +56,8 @@ impl Log {
     /// other records will get the offsets from there on, and after a crash they must count neither as flushed nor as
     /// committed.
     pub(super) fn lower_checkpoints(&self, end_offset: i64) -> Result<(), StorageError> {
-        self.forget_synced_place();
         // In memory first, or a periodic checkpoint could write the old value again.
-        self.recovery_point.fetch_min(end_offset, Ordering::AcqRel);
-        self.synced_offset.fetch_min(end_offset, Ordering::SeqCst);
+        self.syncs.before_truncation(end_offset);
         self.high_watermark.fetch_min(end_offset, Ordering::AcqRel);
         let (log_dir, name) = (&self.location().log_dir, &self.topic_partition);
         log_dir.recovery_points.lower(name, end_offset)?;
@@ -79,7 +78,7 @@ impl Log {
 
     /// The log's entry in the checkpoint of the log starts; `None` if the name of its first segment on disk says the same.
     pub(crate) fn log_start_for_checkpoint(&self) -> Option<i64> {
-        (self.has_start_inside_segment() || self.has_unsynced_deletion.load(Ordering::SeqCst))
+        (self.has_start_inside_segment() || self.syncs.is_unsynced(Unsynced::Deletion))
             .then(|| self.log_start_offset())
     }
 

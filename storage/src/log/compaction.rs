@@ -11,7 +11,7 @@
 //! - A record keeps its offset.
 //! - A record is removed only after the record that supersedes it is on disk, and [`Log::whole_from`] is past that.
 //! - A tombstone or marker expires only below the [removal limit](Log::removal_limit), and its removal is
-//!   [recorded](super::removals) before the swap.
+//!   [recorded](super::compaction_history::removals) before the swap.
 //! - Nothing is removed unless offsets and transaction indexes pass a [check](super::compaction_check).
 //! - A transaction that has [lost its marker](super::lost_markers) keeps its records.
 //! - A pass holds only the cleaning lock while it reads and writes, so a truncation meanwhile makes it discard its work.
@@ -79,7 +79,7 @@ impl Log {
         let next = CompactionFailure::after(failure.as_ref(), reason, now_ms);
         let pause_ms = failure.insert(next).retry_at_ms() - now_ms;
         drop(failure);
-        if !self.damage.is_any()
+        if !self.defects.damage.is_any()
             && let Err(error) = self.look_for_damage(|_| true)
         {
             tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot look for damaged batches");
@@ -121,7 +121,8 @@ impl Log {
             has_room,
             markers_end_offset,
         } = filled?;
-        self.raise_whole_from_locked(markers_end_offset.max(map.latest_offset() + 1))?;
+        let whole_from = markers_end_offset.max(map.latest_offset() + 1);
+        self.history.whole_from.raise(&self.dir(), whole_from)?;
         self.epochs.write().has_starts_in_gaps = true;
         LeaderEpochCache::flush_shared(&self.epochs)?;
         drop(rewriting);

@@ -92,7 +92,7 @@ impl LogDir {
     /// metadata log is synced at once.
     pub(crate) fn add_copied(&self, log: &Arc<Log>) -> Result<(), StorageError> {
         self.on_new_folder();
-        if self.copied.is_whole_dir && log.synced_place.lock().place.is_some() {
+        if self.copied.is_whole_dir && log.syncs.synced_place().place.is_some() {
             return Ok(());
         }
         self.note_change();

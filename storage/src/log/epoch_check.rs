@@ -331,8 +331,8 @@ impl Log {
     /// When the log is closed, or cannot be read or written.
     pub fn believe_batches(&self, offsets: &Range<i64>) -> Result<bool, StorageError> {
         let rewriting = self.rewriting.lock();
-        let flaw = self.same_flaw(offsets)?;
-        if flaw.is_none_or(|(_, flaw)| flaw.shape != Shape::OtherEpochs) {
+        let damaged = self.damaged_bytes_of(offsets)?;
+        if damaged.is_none_or(|(_, damaged)| damaged.shape != Shape::OtherEpochs) {
             return Ok(false);
         }
         self.rebuild_epochs_for(offsets)?;

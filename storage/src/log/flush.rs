@@ -15,6 +15,7 @@ use std::sync::atomic::Ordering;
 
 use highwater_host::fs;
 
+use super::sync_state::Unsynced;
 use super::{Log, Writer};
 use crate::checkpoint::{
     Durability, PARTITION_METADATA, read_partition_metadata, write_partition_metadata,
@@ -70,7 +71,7 @@ impl Log {
             };
             (segments, to)
         };
-        let from = self.first_unsynced_offset();
+        let from = self.syncs.first_unsynced_offset();
         let flushed: Vec<_> = segments.as_slice()[segments.index_for(from)..]
             .iter()
             .filter(|segment| segment.base_offset() < to)
@@ -84,7 +85,9 @@ impl Log {
         let has_new_index = flushed
             .iter()
             .any(|segment| segment.txn_index.may_begin_from(recovery_point));
-        if has_new_index || newest.is_some_and(|newest| !self.is_name_synced(newest)) {
+        if has_new_index
+            || newest.is_some_and(|newest| !self.syncs.is_name_synced(newest.base_offset()))
+        {
             self.sync_dir()?;
         }
         LeaderEpochCache::flush_shared(&self.epochs)?;
@@ -94,25 +97,10 @@ impl Log {
         let current = self.segments.load();
         if flushed.into_iter().all(|segment| current.contains(segment)) {
             let to = to.min(self.log_end_offset());
-            self.recovery_point.fetch_max(to, Ordering::AcqRel);
+            self.syncs.on_flushed(to);
             self.note_use();
         }
         Ok(())
-    }
-
-    /// Whether the directory was synced since `segment` was created, by a flush or a [group commit](super::group_commit).
-    /// Syncing a file does not make its name durable.
-    pub(super) fn is_name_synced(&self, segment: &Segment) -> bool {
-        let place = self.synced_place.lock().place;
-        segment.base_offset() < self.recovery_point()
-            || place.is_some_and(|place| place.segment_base_offset == segment.base_offset())
-    }
-
-    /// An offset in the first segment that may have unsynced changes. A killed process may have cut the segment that
-    /// ends at the recovery point, and not synced that.
-    pub(super) fn first_unsynced_offset(&self) -> i64 {
-        let recovery_point = self.recovery_point();
-        recovery_point - i64::from(recovery_point <= self.recovered_end_offset)
     }
 
     /// How many offsets are not known to be on disk.
@@ -132,7 +120,7 @@ impl Log {
             return Ok(());
         }
         // If the flush fails and the log stays online, nobody may acknowledge these batches before another one.
-        self.owe_flush_below(self.log_end_offset());
+        self.syncs.owe_up_to(self.log_end_offset());
         drop(writer);
         self.flush()
     }
@@ -140,7 +128,7 @@ impl Log {
     /// Forces `partition.metadata` to disk, once. Records without their topic id could be taken for those of a later
     /// topic with the same name.
     fn sync_topic_id(&self) -> Result<(), StorageError> {
-        if self.is_topic_id_synced.load(Ordering::Acquire) {
+        if !self.syncs.is_unsynced(Unsynced::TopicId) {
             return Ok(());
         }
         let Some(topic_id) = self.topic_id() else {
@@ -158,14 +146,13 @@ impl Log {
             }
             read => drop(read?),
         }
-        self.is_topic_id_synced.store(true, Ordering::Release);
+        self.syncs.set_unsynced(Unsynced::TopicId, false);
         Ok(())
     }
 
     /// Whether this run has written `partition.metadata`, and no flush has followed.
     pub(crate) fn has_unsynced_topic_id(&self) -> bool {
-        self.is_topic_id_new.load(Ordering::Acquire)
-            && !self.is_topic_id_synced.load(Ordering::Acquire)
+        self.syncs.is_unsynced(Unsynced::NewTopicId) && self.syncs.is_unsynced(Unsynced::TopicId)
     }
 
     /// Cuts off the bytes that a failed append has left in `active`, if any, and syncs the cut. It cannot be left for
@@ -429,7 +416,7 @@ impl Log {
         self.flush_owed_epochs();
         self.write_txn_checksums(&mut rewrites.txn_checksums);
         self.update_start_file_locked();
-        self.remove_mark();
+        self.syncs.remove_mark(&self.location().dir);
         // Apache Kafka does not start with an empty `partition.metadata`, nor with an empty `quorum-state`.
         if *self.topic_partition.topic == *CLUSTER_METADATA_TOPIC {
             self.sync_folder()?;

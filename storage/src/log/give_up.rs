@@ -8,9 +8,9 @@ use std::ops::Range;
 
 use super::Log;
 use super::aborts::find_aborted;
-use super::damage::keep_bytes;
+use super::defects::undecided::{MARKER_BYTES, Skipped, TxnEnd};
 use super::producers::Replay;
-use super::undecided::{MARKER_BYTES, Skipped, TxnEnd};
+use super::trailing_bytes::keep_bytes;
 use crate::errors::StorageError;
 use crate::producer_state::{ProducerStateManager, read_marker};
 use crate::record_batch::{
@@ -54,12 +54,12 @@ impl Log {
     /// When the log is closed, or cannot be read or written.
     pub fn give_up(&self, offsets: &Range<i64>, now_ms: i64) -> Result<bool, StorageError> {
         let truncations = self.rewriting.lock().truncations;
-        let Some((segment, flaw)) = self.same_flaw(offsets)? else {
+        let Some((segment, damaged)) = self.damaged_bytes_of(offsets)? else {
             return Ok(false);
         };
         let mut batches = self.lost_markers(
             offsets,
-            &segment.slice(flaw.positions.start, flaw.positions.end)?,
+            &segment.slice(damaged.positions.start, damaged.positions.end)?,
         )?;
         // An empty batch ends each gap, by which other replicas know that nothing is missing by accident.
         for end in Vec::from_iter(batches.keys().copied().chain([offsets.end])) {
@@ -74,7 +74,7 @@ impl Log {
             let batch = batch.base_offset(offset).leader_epoch(epoch).build();
             replacement.extend(batch.expect("a header or a marker is within every limit"));
         }
-        let kept_in = keep_bytes(&segment, flaw.positions)?;
+        let kept_in = keep_bytes(&segment, damaged.positions)?;
         let is_given_up = self.replace(offsets, &replacement, truncations, now_ms)?;
         if is_given_up {
             tracing::warn!(
@@ -82,7 +82,7 @@ impl Log {
                 kept_in = %kept_in.display(), "gave up damaged records, as an operator has asked"
             );
             self.replay_if_skipped(offsets)?;
-            self.forget_damage(&self.mended()?);
+            self.defects.damage.forget(&self.mended()?);
         }
         Ok(is_given_up)
     }

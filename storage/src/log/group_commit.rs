@@ -18,23 +18,15 @@ use crate::checkpoint::SyncedPath;
 use crate::errors::StorageError;
 use crate::journal::Place;
 
-/// Where the part of a log ends that this node has made durable. The journal can go on from there.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct SyncedPlace {
-    /// How often the place was forgotten. A sync counts only if that has not happened since it began.
-    pub(super) resets: u64,
-    pub(super) place: Option<Place>,
-}
-
 impl Log {
     /// The offset below which the batches survive a power cut.
     pub fn synced_offset(&self) -> i64 {
-        self.synced_offset.load(SeqCst).max(self.recovery_point())
+        self.syncs.synced_offset()
     }
 
     /// The offset below which the batches must be on disk before they are committed.
     pub fn flush_owed_offset(&self) -> i64 {
-        self.flush_owed_offset.load(SeqCst)
+        self.syncs.owed_offset()
     }
 
     /// Whether batches must be on disk that are not. Until they are, nothing above the
@@ -48,13 +40,8 @@ impl Log {
     /// nothing if the log's settings do not ask for a sync of such batches.
     pub fn owe_flush_for_acks_all(&self, offset: i64) {
         if self.config.load().highwater_flush_acks_all {
-            self.owe_flush_below(offset.min(self.log_end_offset()));
+            self.syncs.owe_up_to(offset.min(self.log_end_offset()));
         }
-    }
-
-    /// Records that the batches below `offset` must be on disk. An append calls this before it publishes its batches.
-    pub(super) fn owe_flush_below(&self, offset: i64) {
-        self.flush_owed_offset.fetch_max(offset, SeqCst);
     }
 
     /// Notes that this replica has appended `bytes` of a backlog, which explain slow syncs of its disk for a while.
@@ -100,14 +87,14 @@ impl Log {
         self.check_open()?;
         let writer = self.writer.lock();
         let (segments, end_offset) = (self.segments.load_full(), self.log_end_offset());
-        let (active, synced) = (self.active_segment()?, *self.synced_place.lock());
+        let (active, synced) = (self.active_segment()?, self.syncs.synced_place());
         let (last_batch, position) = (writer.last_batch, active.size());
         drop((writer, call));
         let last_batch = last_batch.filter(|_| position > 0);
         let end = last_batch.map(|last| Place::behind(&last, active.base_offset(), position));
         let end = end.or((end_offset == 0).then_some(Place::FIRST));
         let known = synced.place.map(|place| place.segment_base_offset);
-        let from = self.first_unsynced_offset().max(known.unwrap_or(0));
+        let from = self.syncs.first_unsynced_offset().max(known.unwrap_or(0));
         for segment in &segments.as_slice()[segments.index_for(from)..] {
             // The watchdog sees each sync by itself, since a slow disk is no hung one.
             let _call = self.begin_call();
@@ -120,34 +107,21 @@ impl Log {
             };
             self.on_synced(&segment.path(), synced)?;
         }
-        if !self.is_name_synced(&active) {
+        if !self.syncs.is_name_synced(active.base_offset()) {
             let _call = self.begin_call();
             self.sync_dir()?;
         }
         self.confirm_epoch_before(end_offset);
-        self.on_durable(synced.resets, end_offset, end);
+        self.syncs.on_durable(synced.resets, end_offset, end);
         // The next sweep tells the journal.
         self.note_use();
         Ok(())
     }
 
-    /// Notes that the log is durable up to `end_offset`, which is at `place`, by a sync that began after so many
-    /// `resets`.
-    pub(super) fn on_durable(&self, resets: u64, end_offset: i64, place: Option<Place>) {
-        let mut synced = self.synced_place.lock();
-        if synced.resets == resets {
-            synced.place = place;
-            self.synced_offset.fetch_max(end_offset, SeqCst);
-        }
-    }
-
-    /// The file of the active segment of a log that was closed cleanly, if this node has synced that very file. A flush
-    /// skips what lies below the recovery point, although a copy may have that in the page cache only.
+    /// The file of the active segment of a log that was closed cleanly, if this node has synced that very file.
     pub(crate) fn synced_active_segment(&self) -> Option<PathBuf> {
-        let (active, place) = (self.active_segment().ok()?, self.synced_place.lock().place);
-        let is_synced = self.recovery_point() > self.recovered_end_offset
-            || place.is_some_and(|place| place.segment_base_offset == active.base_offset());
-        is_synced.then(|| active.path())
+        let active = self.active_segment().ok()?;
+        (self.syncs.has_synced_active(active.base_offset())).then(|| active.path())
     }
 
     /// Lets the first batch of a log that was just opened go into the journal, if an earlier run has synced its active
@@ -168,13 +142,7 @@ impl Log {
         let last = active.use_briefly(|| active.last_before(end_offset));
         let last = (last.ok().flatten()).filter(|last| last.next_offset() == end_offset);
         let place = last.map(|last| Place::behind(&last, active.base_offset(), active.size()));
-        self.synced_place.lock().place = place.or((end_offset == 0).then_some(Place::FIRST));
-    }
-
-    /// Voids the syncs that are under way, and leaves the next one to the log's own segments. Call it before the files
-    /// change other than by an append.
-    pub(super) fn forget_synced_place(&self) {
-        let mut synced = self.synced_place.lock();
-        (synced.resets, synced.place) = (synced.resets + 1, None);
+        self.syncs
+            .resume_at(place.or((end_offset == 0).then_some(Place::FIRST)));
     }
 }

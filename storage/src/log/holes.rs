@@ -3,7 +3,7 @@
 //!
 //! | hole | known by |
 //! |---|---|
-//! | between two segments | a gap that [compaction has not left](super::gaps), or a time index without its batches |
+//! | between two segments | a gap that [compaction has not left](super::compaction_history::gaps), or a time index without its batches |
 //! | before the first segment | `leader-epoch-checkpoint`, which retention trims before it deletes |
 //! | all that follows the recovery point of a clean shutdown | its being there: it is from another time, and may be of another history |
 //! | the whole log | a damaged list of its holes |
@@ -20,29 +20,16 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use highwater_host::fs;
-
 use super::Log;
-use super::gaps::{Gaps, format_ranges, parse_range};
-use super::listing::{HOLES, Listing, remove};
-use crate::checkpoint::{read_leader_epochs, read_sealed, write_sealed};
+use super::compaction_history::gaps::Gaps;
+use super::defects::holes::Hole;
+use super::listing::Listing;
+use crate::checkpoint::read_leader_epochs;
 use crate::errors::{ReadError, StorageError};
 use crate::log_config::LogConfig;
 use crate::log_dir::LogDir;
 use crate::segment::Segment;
 use crate::types::TopicPartition;
-
-/// A hole of an open log.
-#[derive(Debug)]
-pub(super) struct Hole {
-    offsets: Range<i64>,
-    /// Whether the range has no records at all. If not, it has records that may be from another history of the log.
-    is_empty: bool,
-    /// Whether a transaction that began before the end of the range is open, so that its marker may have been there.
-    may_hide_marker: bool,
-    /// Whether a reader fails at the end of the range, instead of skipping to the next record.
-    is_damaged: bool,
-}
 
 /// What tells, besides its segments, which offsets a log should have.
 #[derive(Debug, Default)]
@@ -193,58 +180,6 @@ fn first_epoch_offset(dir: &Path) -> Result<Option<i64>, StorageError> {
     }
 }
 
-/// The offset ranges in the `holes` file of `dir`. If that is damaged, all the `offsets` of the log are doubtful: a
-/// replica that forgot a hole would count as in sync without those records.
-fn read_holes(dir: &Path, offsets: Range<i64>) -> Result<Vec<Range<i64>>, StorageError> {
-    let path = dir.join(HOLES);
-    let holes = read_sealed(&path, |text| text.split('\n').map(parse_range).collect())?;
-    Ok(holes.unwrap_or_else(|| {
-        tracing::warn!(
-            file = %path.display(),
-            "the list of the log's holes is damaged, so the whole log counts as one; a follower copies it again"
-        );
-        vec![offsets]
-    }))
-}
-
-/// Merges the holes (offset ranges that the log has lost) that this start has `found` with those in the `holes` file,
-/// logs each, rewrites the file and returns them in order. The log has the `offsets`.
-pub(super) fn remember_holes(
-    topic_partition: &TopicPartition,
-    dir: &Path,
-    listing: &Listing,
-    mut found: Vec<Range<i64>>,
-    offsets: Range<i64>,
-) -> Result<Vec<Range<i64>>, StorageError> {
-    if listing.has_holes {
-        let end_offset = offsets.end;
-        found.extend(read_holes(dir, offsets)?);
-        found.retain(|hole| (0..end_offset).contains(&hole.start));
-    }
-    found.sort_by_key(|hole| (hole.start, hole.end));
-    found.dedup();
-    for hole in &found {
-        tracing::warn!(
-            %topic_partition, first_missing_offset = hole.start, next_offset = hole.end,
-            "a hole in the log: some offsets are missing. A follower copies the missing records if its leader has \
-             them; otherwise consumers skip them"
-        );
-    }
-    let text = format_ranges(&found);
-    if found.is_empty() {
-        if listing.has_holes {
-            remove(&dir.join(HOLES))?;
-        }
-    } else if let Err(error) = write_sealed(dir, HOLES, &text) {
-        // A failed write must not keep the log from being read, as on a full disk.
-        tracing::warn!(
-            %error,
-            "cannot record the log's hole (missing offsets) on disk; the next startup may not detect it"
-        );
-    }
-    Ok(found)
-}
-
 impl Log {
     /// Stores the offset ranges that the start has found lost or doubtful (the holes). It reads the log now to see
     /// which have no records at all, so that a leader election need not. The markers in the
@@ -268,57 +203,18 @@ impl Log {
             }
         };
         let holes = holes.into_iter().map(look_into).collect();
-        *self.holes.write() = holes;
+        self.defects.holes.load(holes);
     }
 
     /// The lowest hole: an offset range whose records the start has found lost or doubtful, as after a segment file was
     /// removed. Holes that were truncated away or accepted since do not count.
     pub fn first_hole(&self) -> Option<Range<i64>> {
-        self.holes.read().first().map(|hole| hole.offsets.clone())
-    }
-
-    /// The last hole, if the log would be sound when it started there. `None` if nothing follows that hole, or if a
-    /// transaction may have lost its marker in a hole: it would stay open wherever the log starts.
-    pub fn hole_before_intact_tail(&self) -> Option<Range<i64>> {
-        let holes = self.holes.read();
-        let last = holes.iter().max_by_key(|hole| hole.offsets.end)?;
-        let has_tail = last.offsets.end < self.log_end_offset();
-        let Range { start, end } = last.offsets;
-        // The log must not start within a damaged segment, where every reader would fail.
-        let start = if last.is_damaged { end } else { start };
-        (has_tail && !last.may_hide_marker).then_some(start..end)
-    }
-
-    /// Whether one of the offset ranges that the start has found lost or doubtful (the holes) has no records at all, as
-    /// opposed to records that may be from another history of the partition.
-    pub fn lacks_records(&self) -> bool {
-        self.holes.read().iter().any(|hole| hole.is_empty)
+        self.defects.holes.first()
     }
 
     /// Gives up on fetching the lost offset ranges (holes) that end at or before `offset` again: they are no longer
     /// reported, and readers skip what is missing.
     pub fn accept_holes_below(&self, offset: i64) {
-        self.forget_holes(|hole| hole.end <= offset);
-    }
-
-    /// Forgets the lost offset ranges (holes) for which `is_gone` holds, and removes the `holes` file with the last
-    /// one.
-    pub(super) fn forget_holes(&self, is_gone: impl Fn(&Range<i64>) -> bool) {
-        let was_last = {
-            let mut holes = self.holes.write();
-            holes.extract_if(.., |hole| is_gone(&hole.offsets)).count() > 0 && holes.is_empty()
-        };
-        let dir = &self.location().dir;
-        let failed = |error| StorageError::io("flush", &**dir, error);
-        if was_last
-            && let Err(error) =
-                remove(&dir.join(HOLES)).and_then(|()| fs::sync_dir(dir).map_err(failed))
-        {
-            tracing::warn!(
-                %error,
-                "cannot remove the file that lists the log's holes; the next startup may wrongly treat offsets as \
-                 missing"
-            );
-        }
+        (self.defects.holes).forget(&self.location().dir, |hole| hole.end <= offset);
     }
 }

@@ -5,13 +5,14 @@
 //! all logs, which bounds how long a file stays open if some use was not noted.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering::{Acquire, Relaxed, SeqCst};
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, fence};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
 use super::Log;
+use super::sync_state::Unsynced;
 use crate::types::TopicPartition;
 
 /// The names of a manager's logs that are not idle, or have not been checkpointed since they became idle. An append
@@ -101,8 +102,8 @@ impl Log {
             && !self.is_flush_owed()
             && !self.has_truncated_files()
             && self.outdated.load().is_none()
-            && !self.owes_epochs.load(Acquire)
-            && !self.has_stale_gaps.load(Acquire)
+            && !self.syncs.is_unsynced(Unsynced::Epochs)
+            && !self.history.gaps.is_stale()
             && self.recovery_point() >= self.offset_always_due()
             && segments.as_slice().iter().all(|it| it.needs_no_sweep())
     }

@@ -1,6 +1,5 @@
 //! Making the small tails of many logs durable with one sync of their directory's [journal](crate::journal).
 
-use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Weak};
 
 use super::Log;
@@ -61,7 +60,7 @@ impl Waiting for CopiedTail<'_> {
     }
 
     fn is_current(&self) -> bool {
-        self.log.synced_place.lock().resets == self.resets && self.log.check_open().is_ok()
+        self.log.syncs.synced_place().resets == self.resets && self.log.check_open().is_ok()
     }
 }
 
@@ -94,7 +93,7 @@ fn write_round(log_dir: &LogDir, mut round: Vec<CopiedTail<'_>>, outcomes: &mut 
         outcomes[copied.index] = match &written {
             Ok(true) => {
                 let end = copied.tail.end();
-                (copied.log).on_durable(copied.resets, end.previous.next_offset, Some(end));
+                (copied.log.syncs).on_durable(copied.resets, end.previous.next_offset, Some(end));
                 RoundOutcome::Synced
             }
             Ok(false) => RoundOutcome::Refused,
@@ -123,7 +122,7 @@ pub(crate) fn sweep_journal(log_dir: &LogDir, logs: &[Arc<Log>], now_ms: i64) {
 impl Log {
     /// Whether [`flush_owed_together`] would leave no flush owed now, if the journal has room.
     pub fn fits_journal(&self) -> bool {
-        let (place, segments) = (self.synced_place.lock().place, self.segments.load());
+        let (place, segments) = (self.syncs.synced_place().place, self.segments.load());
         (place.zip(segments.active())).is_some_and(|(place, active)| tail_bytes(place, active) > 0)
             || !self.is_flush_owed()
     }
@@ -137,7 +136,7 @@ impl Log {
     /// Reads the batches behind the synced place. `None` leaves them to a sync of the segment, which also reports
     /// whatever has kept them from being read.
     fn copy_tail(self: &Arc<Self>, index: usize) -> Option<CopiedTail<'_>> {
-        let (synced, segments) = (*self.synced_place.lock(), self.segments.load_full());
+        let (synced, segments) = (self.syncs.synced_place(), self.segments.load_full());
         let (place, active) = synced.place.zip(segments.active())?;
         let len = Some(tail_bytes(place, active)).filter(|len| *len > 0)?;
         let _call = self.begin_call();
@@ -180,8 +179,7 @@ impl Journaled for Log {
 
     fn synced_beyond_recovery_point(&self, log_dir: &LogDir) -> Option<i64> {
         let is_here = self.lies_in(log_dir) && self.check_open().is_ok();
-        Some(self.synced_offset.load(SeqCst))
-            .filter(|offset| is_here && *offset > self.recovery_point())
+        (self.syncs.synced_beyond_recovery_point()).filter(|_| is_here)
     }
 
     fn start_segment_writeback(&self) {

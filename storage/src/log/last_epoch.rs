@@ -105,7 +105,7 @@ impl Log {
         epochs.truncate_from_end(entry.start_offset);
         epochs.assign(LeaderEpoch(listed_epoch), entry.start_offset);
         drop(epochs);
-        self.flaw_at(entry.start_offset)?;
+        self.damaged_bytes_at(entry.start_offset)?;
         LeaderEpochCache::flush_shared(&self.epochs)
     }
 

@@ -18,27 +18,27 @@ use crate::segment::{
     TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, base_offset_of, file_name,
 };
 
-/// The name of the file that lists the [gaps of compaction](super::gaps).
+/// The name of the file that lists the [gaps of compaction](super::compaction_history::gaps).
 pub(super) const GAPS: &str = "gaps";
 /// The name of the file that lists the known holes: one line for each, with its first offset and its end offset. It is
 /// needed because opening a log removes the other evidence.
 pub(super) const HOLES: &str = "holes";
-/// The name of the file that tells of [removed tombstones and markers](super::removals).
+/// The name of the file that tells of [removed tombstones and markers](super::compaction_history::removals).
 pub(super) const REMOVALS: &str = "removals";
-/// The name of the file that tells [where a copy is a whole table](super::whole_from).
+/// The name of the file that tells [where a copy is a whole table](super::compaction_history::whole_from).
 pub(super) const WHOLE_FROM: &str = "whole-from";
 /// The names of the files of an [outdated log](super::outdated).
 pub(super) const OUTDATED_LOG: &str = "outdated-log";
 pub(super) const OUTDATED_LOG_BEGUN: &str = "outdated-log.begun";
 /// The name of the file that tells of [lost records at the log's end](super::incomplete).
 pub(super) const INCOMPLETE: &str = "incomplete";
-/// The name of the file that tells that [`acks=all` has been synced](super::evidence).
+/// The name of the file that tells that [`acks=all` has been synced](super::sync_state::evidence).
 pub(super) const SYNCED: &str = "synced";
 /// The name of the file with the [checksums of the transaction indexes](super::txn_checksums).
 pub(super) const TXN_CHECKSUMS: &str = "txnindex-checksums";
 /// The name of the file that tells of a [restored segment](super::restored).
 pub(super) const RESTORED: &str = "restored";
-/// The name of the file that says that [damage may hide the end of transactions](super::undecided).
+/// The name of the file that says that [damage may hide the end of transactions](super::defects::undecided).
 pub(super) const UNDECIDED: &str = "undecided";
 /// The files above, which describe a log's records and must not outlive them.
 pub(crate) const LOG_STATE_FILES: [&str; 10] = [

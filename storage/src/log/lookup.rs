@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use super::{DamagedBatches, Log, TimestampedOffset};
+use super::{Damage, Log, TimestampedOffset};
 use crate::errors::ReadError;
 use crate::index::TimeEntry;
 use crate::record_batch::{DecompressLimits, RecordStream, Turn, decoder_bytes};
@@ -145,9 +145,10 @@ impl Log {
                     }
                     Some(Ok(_)) => {}
                     Some(Err(fault)) => {
-                        let flaw = self.pass_fault(segment, batches, &fault)?;
-                        if let Some(flaw) = flaw.filter(|flaw| flaw.offsets.end > from) {
-                            return Err(DamagedBatches::of(segment, &flaw).into());
+                        let damaged = self.pass_fault(segment, batches, &fault)?;
+                        if let Some(damaged) = damaged.filter(|damaged| damaged.offsets.end > from)
+                        {
+                            return Err(Damage::of(segment.path(), &damaged).into());
                         }
                     }
                 }

@@ -3,6 +3,14 @@
 //! [`Log`] has an example. Each operation has a file of its own in this module: append, read, lookup by time, roll,
 //! flush, truncation, retention, compaction, and opening with recovery.
 //!
+//! Three owners keep what the segments do not tell. Each has its own files, and none knows the log.
+//!
+//! | owner | answers |
+//! |---|---|
+//! | `sync_state` | What is on disk, and what must be? |
+//! | `compaction_history` | What was removed on purpose? |
+//! | `defects` | What is wrong? |
+//!
 //! # Offsets
 //!
 //! ```text
@@ -35,13 +43,17 @@
 
 mod aborts;
 mod append;
+mod callback;
 mod checked_read;
 mod checkpoints;
+mod compacted;
 mod compaction;
 mod compaction_check;
+mod compaction_history;
 mod compaction_types;
 mod copied;
-mod damage;
+mod decided;
+mod defects;
 mod ended_transactions;
 mod epoch_check;
 mod evicted_producers;
@@ -51,7 +63,6 @@ mod flushing_threads;
 mod follower_append;
 mod freshness;
 mod future;
-mod gaps;
 mod give_up;
 mod group_commit;
 mod holes;
@@ -75,7 +86,6 @@ mod read;
 mod recovery;
 mod recovery_mark;
 mod relocate;
-mod removals;
 mod repair;
 mod restored;
 mod retention;
@@ -87,16 +97,16 @@ mod snapshot_scrub;
 mod start_file;
 mod status;
 mod swap;
+mod sync_state;
 mod throttle;
+mod trailing_bytes;
 mod truncate;
 mod truncated;
 mod truncated_file;
 mod txn_checksums;
 mod txn_index_recovery;
 mod types;
-mod undecided;
 mod upkeep;
-mod whole_from;
 mod wide_gap;
 
 use std::path::{Path, PathBuf};
@@ -104,11 +114,16 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-pub use checked_read::{Copies, DamagedBatches};
+use callback::Callback;
 pub use checkpoints::ExpectedTruncation;
+use compaction_history::CompactionHistory;
+pub use compaction_history::removals::{CopySource, Removals};
 pub(crate) use compaction_types::{CompactionError, DirtyRange};
 pub(crate) use copied::CopiedFiles;
-pub use evidence::SyncEvidence;
+pub use defects::Defects;
+use defects::KnownDefects;
+pub use defects::damage::Damage;
+pub use defects::holes::Hole;
 pub(crate) use flushing_threads::on_flushing_threads;
 pub(crate) use freshness::FRESH_MS;
 pub(crate) use future::FutureLog;
@@ -122,11 +137,12 @@ pub use next_record::NextRecord;
 pub use outdated::OutdatedLog;
 use parking_lot::{Mutex, RwLock};
 pub(crate) use recovery_mark::RECOVERY_MARK;
-pub use removals::{CopySource, Removals};
-pub use repair::Likeness;
+pub use repair::PatchSource;
 use roll_clock::RollClock;
 pub use scrub::{ScrubCursor, Scrubbed};
 pub use status::LogStatus;
+pub use sync_state::evidence::SyncEvidence;
+use sync_state::{SyncState, Unsynced};
 pub(crate) use throttle::Throttle;
 pub(crate) use truncated::limit_truncated_files;
 use truncated_file::TruncatedFile;
@@ -203,9 +219,6 @@ pub struct Log {
     /// Changes only while the rewriting, flushing and writer locks are all held.
     location: ArcSwap<Location>,
     topic_id: Mutex<Option<TopicId>>,
-    is_topic_id_synced: AtomicBool,
-    /// Whether this run has written `partition.metadata`.
-    is_topic_id_new: AtomicBool,
     config: ArcSwap<LogConfig>,
     segments: ArcSwap<SegmentList>,
     log_start_offset: AtomicI64,
@@ -213,44 +226,21 @@ pub struct Log {
     start_file: Mutex<Option<start_file::StartFile>>,
     high_watermark: AtomicI64,
     log_end_offset: AtomicI64,
-    /// The log end offset when the log was opened.
-    recovered_end_offset: i64,
     first_unstable_offset: AtomicI64,
-    /// All batches below this offset are on disk, with their index entries.
-    recovery_point: AtomicI64,
-    /// The batches below are on disk, though their index entries may not be; see [`group_commit`].
-    synced_offset: AtomicI64,
-    /// Held for moments only, and no other lock is taken meanwhile.
-    synced_place: Mutex<group_commit::SyncedPlace>,
-    /// The batches below this offset must be on disk before they are committed.
-    flush_owed_offset: AtomicI64,
-    /// Where an [expected truncation](Self::expect_truncation) will end the log; `i64::MAX` without one.
-    expected_end_offset: AtomicI64,
+    /// What is on disk, and what must be.
+    syncs: SyncState,
+    /// What compaction has removed.
+    history: CompactionHistory,
+    /// What is wrong.
+    defects: KnownDefects,
     idleness: idle::Idleness,
     /// The bytes that were appended since the log was opened.
     appended_bytes: AtomicU64,
     /// Whether any [`evicted_producers`] are on disk. It spares the callers of an append the writer lock.
     has_evicted_files: AtomicBool,
-    /// Whether there may be a recovery mark to remove.
-    has_mark: AtomicBool,
-    /// Whether `leader-epoch-checkpoint` could not be written when the log start moved. Each sweep tries again.
-    owes_epochs: AtomicBool,
-    /// Whether the file of [`gaps`] lists some that a truncation has removed. Changes under the rewriting lock.
-    has_stale_gaps: AtomicBool,
     /// Whether a read has found a file absent since the last check of the log's [`presence`].
     misses_file: AtomicBool,
-    /// Whether a power cut could bring back segments that were deleted from the start of the log.
-    has_unsynced_deletion: AtomicBool,
-    /// See [`incomplete`].
-    is_incomplete: AtomicBool,
-    /// Held for moments only, and no other lock is taken meanwhile. The [file](evidence) changes under the writer lock.
-    evidence: Mutex<SyncEvidence>,
     was_opened_with_evidence: bool,
-    /// The known [`holes`], in order of their offsets.
-    holes: RwLock<Vec<holes::Hole>>,
-    damage: checked_read::DamageList,
-    /// Changes under the writer lock; see [`undecided`].
-    undecided: ArcSwapOption<undecided::Undecided>,
     freshness: freshness::Freshness,
     /// The cleaning lock, held by a pass of compaction and by a repair that replaces a segment.
     cleaning: Mutex<()>,
@@ -259,13 +249,8 @@ pub struct Log {
     restored_offset: AtomicI64,
     /// The files in which truncations have kept the removed batches; see [`truncated`].
     truncated: Mutex<Vec<TruncatedFile>>,
-    removals: removals::RemovalState,
     /// Changes under the rewriting lock; see [`outdated`].
     outdated: ArcSwapOption<OutdatedLog>,
-    /// Changes under the rewriting lock; see [`whole_from`].
-    whole_from: AtomicI64,
-    /// See [`Log::was_compacted`].
-    may_have_gaps: AtomicBool,
     /// Whether ended transactions wait for their markers to be replicated.
     has_unreplicated_txns: AtomicBool,
     /// The rewriting lock, held to replace or remove the files of segments. Ordinary appends do not need it.
@@ -273,7 +258,7 @@ pub struct Log {
     is_closed: AtomicBool,
     /// Why the log is offline: it could not be read, written or forced to disk.
     failure: OnceLock<StorageError>,
-    on_shortened: retention::Callback,
+    on_shortened: Callback,
     epochs: RwLock<LeaderEpochCache>,
     /// The flushing lock. A thread that has waited for it often finds its batches flushed by the previous holder.
     flushing: Mutex<()>,
@@ -294,7 +279,6 @@ struct Rewrites {
     truncations: u64,
     /// How often compaction has replaced segments.
     swaps: u64,
-    gaps: gaps::Gaps,
     pace: Pace,
     /// The log's `appended_bytes` at the last recovery mark.
     appended_at_mark: u64,
@@ -392,7 +376,7 @@ impl Log {
                 };
                 write_partition_metadata(&self.location().dir, topic_id, durability)?;
                 *known = Some(topic_id);
-                self.is_topic_id_new.store(true, Ordering::Release);
+                self.syncs.set_unsynced(Unsynced::NewTopicId, true);
                 self.location().log_dir.on_new_folder();
                 Ok(())
             }
@@ -456,7 +440,17 @@ impl Log {
 
     /// The offset below which everything is on disk.
     pub fn recovery_point(&self) -> i64 {
-        self.recovery_point.load(Ordering::Acquire)
+        self.syncs.recovery_point()
+    }
+
+    /// What is known to be wrong with the log. Does not touch the disk.
+    pub fn defects(&self) -> Defects {
+        Defects {
+            damage: self.defects.damage.all(),
+            holes: self.defects.holes.all(),
+            is_incomplete: self.is_incomplete(),
+            unconfirmed_offset: self.unconfirmed_offset(),
+        }
     }
 
     /// The bytes of all segments.
@@ -568,7 +562,7 @@ impl Log {
             tracing::error!(%topic_partition, error = text, recovery_point = self.recovery_point(), "the log is offline until a restart");
             self.location().log_dir.on_log_failure(topic_partition);
             // The kernel may drop pages that it could not write, so the next start must not trust the mark.
-            self.remove_mark();
+            self.syncs.remove_mark(&self.location().dir);
         }
     }
 

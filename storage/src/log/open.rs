@@ -15,27 +15,31 @@
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use parking_lot::{Mutex, RwLock};
 
-use super::damage::{Damage, Remainder, keep_file, keep_segments};
+use super::compaction_history::CompactionHistory;
+use super::compaction_history::whole_from::read_whole_from;
+use super::defects::holes::remember_holes;
+use super::defects::{KnownDefects, LostEnd};
 use super::evicted_producers::load_evicted_files;
-use super::holes::{extents, remember_holes};
+use super::holes::extents;
 use super::idle::Idleness;
 use super::journal_replay::replay;
 use super::listing::{Listing, remove};
 use super::producer_recovery::recover_producers;
 use super::producers::Replay;
-use super::recovery::{OnDisk, Tail, Trust, rebuild_missing_indexes, recover_segment};
+use super::recovery::{OnDisk, SegmentEnd, Trust, rebuild_missing_indexes, recover_segment};
 use super::recovery_mark::{RECOVERY_MARK, RecoveryMark};
 use super::roll_clock::RollClock;
+use super::sync_state::SyncState;
+use super::trailing_bytes::{Remainder, TrailingBytes, keep_file, keep_segments};
 use super::truncated_file::TruncatedFile;
 use super::txn_checksums::find_damaged_txn_indexes;
-use super::whole_from::read_whole_from;
-use super::{Location, Log, NO_UNSTABLE_OFFSET, Rewrites, SyncEvidence, Writer};
+use super::{Location, Log, NO_UNSTABLE_OFFSET, Rewrites, Writer};
 use crate::checkpoint::{PARTITION_METADATA, read_partition_metadata};
 use crate::errors::{ReadError, StorageError};
 use crate::leader_epoch_cache::LeaderEpochCache;
@@ -188,7 +192,7 @@ impl OpenLog {
                 vec![(self.log_dir).create_segment(&dir, log_start_offset, "", &self.config)?];
             epochs.begin_anew_at(log_start_offset);
             self.recovery_point = log_start_offset;
-            tail = Tail {
+            tail = SegmentEnd {
                 next_offset: log_start_offset,
                 index_builder: IndexBuilder::new(),
                 may_have_been_longer: false,
@@ -222,16 +226,16 @@ impl OpenLog {
         log.set_holes(holes, &stand_ins);
         log.load_restored_offset(&listing, if have_changed { &extents } else { &[] })?;
         if listing.has_removals {
-            log.load_removals()?;
+            let committed = log.high_watermark().max(log.clean_below());
+            log.history.removals.load(&dir, committed)?;
         }
         log.load_outdated_log(&listing, now_ms)?;
-        log.set_whole_from(stored_whole_from);
-        log.rewriting.lock().gaps = evidence.compaction_gaps(&extents);
-        if evidence
-            .gaps
-            .is_some_and(|listed| listed.contradicts(&extents))
-        {
-            log.has_stale_gaps.store(true, Ordering::Release);
+        let assumed = (log.outdated_log()).map_or(log.log_end_offset(), |old| old.needed_below);
+        (log.history.whole_from).load(stored_whole_from.unwrap_or(assumed));
+        let gaps = evidence.compaction_gaps(&extents);
+        let is_stale = (evidence.gaps).is_some_and(|listed| listed.contradicts(&extents));
+        log.history.gaps.load(gaps, is_stale);
+        if is_stale {
             // A killed process may not have synced the truncation.
             if let Err(error) = log.sync_dir().and_then(|()| log.sweep_gaps()) {
                 tracing::warn!(%error, "cannot remove truncated gaps from their file, trying again later");
@@ -239,7 +243,7 @@ impl OpenLog {
         }
         log.list_recovered_damage()?;
         log.check_evidence()?;
-        let flushed = if has_holes || log.damage.is_any() {
+        let flushed = if has_holes || log.defects.damage.is_any() {
             // The recovery point must pass holes and damage, or the next crash could cost all records behind them.
             log.checkpoint_flushed_below(log.log_end_offset())
         } else if is_recovery_point_unknown && mark.is_none() {
@@ -262,7 +266,7 @@ impl OpenLog {
     fn look_for_lost_end(
         &self,
         listing: &mut Listing,
-        tail: &Tail,
+        tail: &SegmentEnd,
         synced_below: i64,
     ) -> Result<(), StorageError> {
         let end_offset = tail.next_offset;
@@ -344,7 +348,7 @@ impl OpenLog {
         mut segments: Vec<Segment>,
         trust: Trust,
         on_disk: OnDisk,
-    ) -> Result<(Vec<Segment>, Tail), StorageError> {
+    ) -> Result<(Vec<Segment>, SegmentEnd), StorageError> {
         let interval = self.config.index_interval_bytes;
         let index = match trust {
             Trust::Headers => segments.len() - 1,
@@ -361,7 +365,7 @@ impl OpenLog {
                 end_offset,
                 ..on_disk
             };
-            let mut truncate = |segment: &mut Segment, damage: &Damage| {
+            let mut truncate = |segment: &mut Segment, damage: &TrailingBytes| {
                 if !on_disk.leaves_hole_at(damage.offset)
                     && (later.front()).is_some_and(|next| next.base_offset() != damage.offset)
                 {
@@ -454,7 +458,7 @@ impl OpenLog {
         &self,
         listing: &mut Listing,
         segment: &mut Segment,
-        damage: &Damage,
+        damage: &TrailingBytes,
     ) -> Result<(), StorageError> {
         let remainder = damage.remainder(segment)?;
         let is_torn = match remainder {
@@ -486,7 +490,7 @@ impl OpenLog {
         listing: &Listing,
         topic_id: Option<crate::types::TopicId>,
         segments: SegmentList,
-        tail: Tail,
+        tail: SegmentEnd,
         epochs: LeaderEpochCache,
         mark: Option<&RecoveryMark>,
     ) -> Result<Log, StorageError> {
@@ -535,7 +539,14 @@ impl OpenLog {
             RollClock::of_old_segment(self.now_ms)
         };
         let cleaner_offset = self.log_dir.cleaner_offsets.get(&self.topic_partition);
-        let may_have_gaps = listing.has_whole_from || listing.has_gaps || cleaner_offset > Some(0);
+        let history = CompactionHistory::default();
+        if listing.has_whole_from || listing.has_gaps || cleaner_offset > Some(0) {
+            history.whole_from.on_compacted();
+        }
+        let syncs = SyncState::new(self.recovery_point, log_end_offset, listing.has_evidence);
+        if mark.is_some() {
+            syncs.on_marked();
+        }
         let log = Log {
             topic_partition: self.topic_partition,
             location: ArcSwap::from_pointee(Location {
@@ -543,45 +554,32 @@ impl OpenLog {
                 dir: self.dir.into(),
             }),
             topic_id: Mutex::new(topic_id),
-            is_topic_id_synced: AtomicBool::new(false),
-            is_topic_id_new: AtomicBool::new(false),
             config: ArcSwap::from_pointee(self.config),
             segments: ArcSwap::from_pointee(segments),
             log_start_offset: AtomicI64::new(log_start_offset),
             start_file: Mutex::default(),
             high_watermark: AtomicI64::new(high_watermark),
             log_end_offset: AtomicI64::new(log_end_offset),
-            recovered_end_offset: log_end_offset,
             first_unstable_offset: AtomicI64::new(NO_UNSTABLE_OFFSET),
-            recovery_point: AtomicI64::new(self.recovery_point.clamp(0, log_end_offset)),
-            synced_offset: AtomicI64::new(0),
-            synced_place: Mutex::default(),
-            flush_owed_offset: AtomicI64::new(0),
-            expected_end_offset: AtomicI64::new(i64::MAX),
+            syncs,
+            history,
+            defects: KnownDefects {
+                lost_end: LostEnd::new(listing.is_incomplete),
+                undecided: ArcSwapOption::from_pointee(undecided),
+                ..KnownDefects::default()
+            },
             idleness: Idleness::default(),
             has_unreplicated_txns: AtomicBool::new(false),
             appended_bytes: AtomicU64::new(0),
             has_evicted_files: AtomicBool::new(false),
-            has_mark: AtomicBool::new(mark.is_some()),
-            owes_epochs: AtomicBool::new(false),
-            has_stale_gaps: AtomicBool::new(false),
             misses_file: AtomicBool::new(false),
-            has_unsynced_deletion: AtomicBool::new(false),
-            is_incomplete: AtomicBool::new(listing.is_incomplete),
-            evidence: Mutex::new(SyncEvidence::at_start(listing.has_evidence)),
             was_opened_with_evidence: false,
-            holes: RwLock::default(),
-            damage: Default::default(),
-            undecided: ArcSwapOption::from_pointee(undecided),
             freshness: Default::default(),
             cleaning: Mutex::default(),
             compaction_failure: Mutex::default(),
             restored_offset: AtomicI64::new(-1),
             truncated: Mutex::new(listing.truncated.clone()),
-            removals: Default::default(),
             outdated: Default::default(),
-            whole_from: AtomicI64::new(0),
-            may_have_gaps: AtomicBool::new(may_have_gaps),
             rewriting: Mutex::new(rewrites),
             is_closed: AtomicBool::new(false),
             failure: OnceLock::new(),

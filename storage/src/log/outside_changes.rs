@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use highwater_host::fs;
 
-use super::damage::keep_segments;
-use super::gaps::Gaps;
+use super::compaction_history::gaps::Gaps;
 use super::holes::{Evidence, first_overlap, has_changed};
 use super::listing::{LOST_SUFFIX, Listing};
 use super::open::OpenLog;
+use super::trailing_bytes::keep_segments;
 use crate::checkpoint::{Durability, write_atomically};
 use crate::errors::StorageError;
 use crate::leader_epoch_cache::LeaderEpochCache;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::Log;
+use super::defects::undecided::{ReplayDue, Undecided};
 use super::listing::Listing;
 use super::producers::{Replay, aborted};
 use super::txn_index_recovery::TxnIndexRecovery;
-use super::undecided::{ReplayDue, Undecided};
 use crate::errors::{StorageError, is_transient};
 use crate::index::AbortedTxn;
 use crate::mapped_file::SyncError;

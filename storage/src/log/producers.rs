@@ -7,12 +7,12 @@ use std::sync::atomic::Ordering;
 use highwater_host::{aside, fs};
 
 use super::aborts::find_aborted;
-use super::damage::keep_file;
+use super::defects::undecided::Skipped;
 use super::ended_transactions::end_compacted_transactions;
 use super::evicted_producers::write_evicted_if_due;
 use super::listing::remove;
 use super::recovery_mark::RecoveryMark;
-use super::undecided::Skipped;
+use super::trailing_bytes::keep_file;
 use super::{AppendOrigin, Log, ProducerStateView, Writer};
 use crate::errors::{AppendError, ReadError, StorageError};
 use crate::index::AbortedTxn;
@@ -102,7 +102,7 @@ impl Log {
 
     /// Whether the producers' state may be stored. If it lacks damaged batches, the next start has to notice that too.
     pub(super) fn may_store_producers(&self, writer: &Writer) -> bool {
-        writer.producers.incomplete_from.is_none() || !self.damage.is_any()
+        writer.producers.incomplete_from.is_none() || !self.defects.damage.is_any()
     }
 
     /// Writes a producer snapshot at `offset`, where the next batch begins, if the last one is of an earlier offset.
@@ -360,11 +360,11 @@ impl Log {
                         }
                         Ok(_) => {}
                         Err(fault) => {
-                            let flaw = segment.skip_fault(batches, &fault)?;
-                            if flaw.offsets.end > from.max(flaw.offsets.start) {
-                                has_gap |= flaw.offsets.start > next_offset;
-                                next_offset = flaw.offsets.end;
-                                skipped.push(Skipped::at(&flaw, producers, segments)?);
+                            let damaged = segment.skip_fault(batches, &fault)?;
+                            if damaged.offsets.end > from.max(damaged.offsets.start) {
+                                has_gap |= damaged.offsets.start > next_offset;
+                                next_offset = damaged.offsets.end;
+                                skipped.push(Skipped::at(&damaged, producers, segments)?);
                             }
                         }
                     }

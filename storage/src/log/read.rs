@@ -252,7 +252,7 @@ impl Log {
             if (place.as_ref()).is_some_and(|(it, range)| it.lacks_margin(range)) {
                 Ok(None)
             } else if (is_fresh || is_checked())
-                && !self.damage.is_any()
+                && !self.defects.damage.is_any()
                 && !(place.as_ref()).is_some_and(|(it, _)| it.has_bad_blocks())
                 && starts_at(&read, fetch_offset)
             {

@@ -22,11 +22,11 @@ use highwater_host::read_errors::check_intact;
 use crate::errors::StorageError;
 use crate::index::{OffsetEntry, TimeEntry};
 use crate::record_batch::BatchHeader;
-use crate::segment::check::{CheckedBatches, Expected, Fault, Flaw, Shape, UNKNOWN_END};
+use crate::segment::check::{CheckedBatches, DamagedBytes, Expected, Fault, Shape, UNKNOWN_END};
 use crate::segment::{IndexBuilder, Segment};
 
-use super::damage::Damage;
 use super::listing::Listing;
+use super::trailing_bytes::TrailingBytes;
 
 const LAST_HAS_MOVED: &str = "the offsets of the last batch do not continue the log";
 
@@ -85,26 +85,26 @@ impl OnDisk {
         header.records_count > 0 && header.base_offset >= self.whole_from && may_have_flipped
     }
 
-    /// The offset at which the log goes on behind `flaw`, if that stays in it; `None` if the segment, which has these
+    /// The offset at which the log goes on behind the `damaged` bytes, if they stay in it; `None` if the segment, which has these
     /// `bytes`, ends before it. What was synced stays. Of the rest only whole batches do, and blocks that cannot be read,
     /// since a power cut can leave anything else there.
-    fn offset_behind(&self, flaw: &Flaw, bytes: &[u8]) -> Option<i64> {
-        let positions = flaw.positions.start as usize..flaw.positions.end as usize;
-        let was_synced = flaw.offsets.start < self.synced_below;
-        let was_whole = matches!(flaw.shape, Shape::OneBatch | Shape::Overlap)
+    fn offset_behind(&self, damaged: &DamagedBytes, bytes: &[u8]) -> Option<i64> {
+        let positions = damaged.positions.start as usize..damaged.positions.end as usize;
+        let was_synced = damaged.offsets.start < self.synced_below;
+        let was_whole = matches!(damaged.shape, Shape::OneBatch | Shape::Overlap)
             || check_intact(&bytes[positions.clone()]).is_err();
-        let end_offset = match flaw.offsets.end {
+        let end_offset = match damaged.offsets.end {
             UNKNOWN_END => was_synced.then_some(self.synced_below)?,
             end_offset => end_offset,
         };
-        let is_inside = flaw.hides_records() || positions.end < bytes.len();
+        let is_inside = damaged.hides_records() || positions.end < bytes.len();
         (is_inside && (was_synced || was_whole)).then_some(end_offset)
     }
 }
 
 /// The end of a recovered segment, from which appends continue.
 #[derive(Debug)]
-pub(super) struct Tail {
+pub(super) struct SegmentEnd {
     /// The offset after the last good batch.
     pub(super) next_offset: i64,
     /// The state that decides when the next index entry is due.
@@ -233,10 +233,10 @@ pub(super) fn rebuild_missing_indexes(
 pub(super) fn recover_segment(
     segment: &mut Segment,
     (trust, on_disk): (Trust, OnDisk),
-    truncate: &mut impl FnMut(&mut Segment, &Damage) -> Result<(), StorageError>,
+    truncate: &mut impl FnMut(&mut Segment, &TrailingBytes) -> Result<(), StorageError>,
     index_interval_bytes: u32,
     is_active: bool,
-) -> Result<Tail, StorageError> {
+) -> Result<SegmentEnd, StorageError> {
     if let Trust::NothingFrom(offset) = trust {
         segment.read_from_disk_again(offset.saturating_sub(1))?;
     }
@@ -278,10 +278,10 @@ fn recover_from(
     segment: &mut Segment,
     start: Start,
     (trust, on_disk): (Trust, OnDisk),
-    truncate: &mut impl FnMut(&mut Segment, &Damage) -> Result<(), StorageError>,
+    truncate: &mut impl FnMut(&mut Segment, &TrailingBytes) -> Result<(), StorageError>,
     index_interval_bytes: u32,
     is_active: bool,
-) -> Result<Option<Tail>, StorageError> {
+) -> Result<Option<SegmentEnd>, StorageError> {
     let Start {
         position: start_position,
         mut offsets,
@@ -332,29 +332,31 @@ fn recover_from(
             if start_position > 0 && position == start_position {
                 return Ok(None);
             }
-            let found = Damage {
+            let found = TrailingBytes {
                 position,
                 offset: next_offset,
                 reason: (fault.as_ref()).map_or(LAST_HAS_MOVED.to_owned(), Fault::to_string),
             };
             let may_stay = on_disk.keeps_damage
                 && (next_offset < on_disk.synced_below || !found.has_unwritten_sector(segment)?);
-            let flaw = may_stay.then(|| match &fault {
+            let damaged = may_stay.then(|| match &fault {
                 Some(fault) => batches.pass(fault),
-                None => Flaw {
+                None => DamagedBytes {
                     positions: position..size,
                     offsets: next_offset..UNKNOWN_END,
                     shape: Shape::OneBatch,
                     reason: found.reason.clone(),
                 },
             });
-            let staying = flaw.and_then(|flaw| Some((on_disk.offset_behind(&flaw, bytes)?, flaw)));
-            let Some((offset, flaw)) = staying else {
+            let staying = damaged
+                .and_then(|damaged| Some((on_disk.offset_behind(&damaged, bytes)?, damaged)));
+            let Some((offset, damaged)) = staying else {
                 damage = Some(found);
                 break;
             };
             next_offset = offset;
-            may_have_been_longer = flaw.offsets.end == UNKNOWN_END && flaw.shape != Shape::OneBatch;
+            may_have_been_longer =
+                damaged.offsets.end == UNKNOWN_END && damaged.shape != Shape::OneBatch;
             builder.on_damage();
             segment.set_has_damage(true);
         }
@@ -391,7 +393,7 @@ fn recover_from(
     }
     replace_if_changed(segment, &offsets, &times, found_times, trust)?;
     segment.set_max_timestamp(builder.max_timestamp());
-    Ok(Some(Tail {
+    Ok(Some(SegmentEnd {
         next_offset,
         index_builder: builder,
         may_have_been_longer,

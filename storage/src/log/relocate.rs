@@ -13,7 +13,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use highwater_host::fs;
 use parking_lot::RwLockUpgradableReadGuard;
@@ -100,7 +99,7 @@ impl Log {
         if future.missing_bytes(&self.segments.load()) > max_bytes {
             return Ok(false);
         }
-        self.forget_synced_place();
+        self.syncs.forget_synced_place();
         let mut synced = {
             let _writer = self.writer.lock();
             self.extent(&self.epochs.read())
@@ -135,8 +134,7 @@ impl Log {
         let renamed = self.rename_dirs(moved, future.dir(), &to);
         if renamed.is_ok() {
             RwLockUpgradableReadGuard::upgrade(epochs).on_moved(&to.dir);
-            self.recovery_point
-                .store(synced.end_offset, Ordering::Release);
+            self.syncs.on_moved(synced.end_offset);
             writer.tail_is_dirty = false;
             self.location.store(Arc::new(to));
             target.on_new_folder();
@@ -158,7 +156,7 @@ impl Log {
                 .has_start_inside_segment()
                 .then(|| self.log_start_offset()),
             end_offset: self.log_end_offset(),
-            has_evidence: self.evidence.lock().is_stored,
+            has_evidence: self.syncs.evidence().state().is_stored,
         }
     }
 

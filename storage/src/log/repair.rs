@@ -7,20 +7,20 @@ use std::io::IoSlice;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::damage::keep_bytes;
 use super::lost_markers::remove_snapshots_after;
+use super::trailing_bytes::keep_bytes;
 use super::{CompactionError, Log};
 use crate::errors::StorageError;
 use crate::record_batch::{BATCH_HEADER_BYTES, Batches, verify_crc};
-use crate::segment::check::Flaw;
+use crate::segment::check::DamagedBytes;
 use crate::segment::{CLEANED_SUFFIX, Segment};
 
 /// A segment is copied in pieces of this size.
 const COPY_BYTES: usize = 1 << 20;
 
-/// How the log that a copy comes from relates to the damaged one.
+/// How the log that another replica's batches come from relates to the damaged one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Likeness {
+pub enum PatchSource {
     /// Neither was ever compacted, so a copy must have every offset. It may be the first part only.
     Uncompacted,
     /// The copy has all that the other log has at these offsets, and that may stand for what this one had.
@@ -41,15 +41,16 @@ impl Log {
         &self,
         offsets: &Range<i64>,
         batches: &[u8],
-        likeness: Likeness,
+        source: PatchSource,
         now_ms: i64,
     ) -> Result<bool, StorageError> {
         let rewrites = self.rewriting.lock();
-        let Some((segment, flaw)) = self.same_flaw(offsets)? else {
+        let Some((segment, damaged)) = self.damaged_bytes_of(offsets)? else {
             return Ok(false);
         };
         let is_same = !batches.is_empty()
-            && (segment.slice(flaw.positions.start, flaw.positions.end)?).starts_with(batches);
+            && (segment.slice(damaged.positions.start, damaged.positions.end)?)
+                .starts_with(batches);
         let Some(covered) = check_copy(offsets, batches, |offset| self.epoch_to_check(offset))
         else {
             // If both replicas have batches that only the checkpoint contradicts, that is wrong.
@@ -61,21 +62,21 @@ impl Log {
             }
             return Ok(is_confirmed);
         };
-        let unbroken = covered.filter(|_| likeness == Likeness::Uncompacted);
-        let is_part = likeness == Likeness::CompactedPart;
+        let unbroken = covered.filter(|_| source == PatchSource::Uncompacted);
+        let is_part = source == PatchSource::CompactedPart;
         let is_first_part = (is_part && !batches.is_empty()
             || (unbroken.as_ref())
                 .is_some_and(|it| it.start == offsets.start && it.end < offsets.end))
-            && batches.len() + BATCH_HEADER_BYTES <= flaw.positions.len();
+            && batches.len() + BATCH_HEADER_BYTES <= damaged.positions.len();
         let needed = offsets.start.max(self.log_start_offset())..offsets.end;
-        let is_whole = likeness == Likeness::CompactedAlike
+        let is_whole = source == PatchSource::CompactedAlike
             || needed.is_empty()
             || unbroken.is_some_and(|it| it.start <= needed.start && it.end == needed.end);
-        let is_repaired = if is_first_part || !is_part && batches.len() == flaw.positions.len() {
+        let is_repaired = if is_first_part || !is_part && batches.len() == damaged.positions.len() {
             if is_same {
                 return Ok(false);
             }
-            segment.overwrite(flaw.positions.start, batches)?;
+            segment.overwrite(damaged.positions.start, batches)?;
             self.sync(&segment)?;
             drop(rewrites);
             true
@@ -89,7 +90,7 @@ impl Log {
             self.replay_if_skipped(offsets)?;
             // This lists what is left of the damage.
             if let Some((last, _)) = Batches::new(batches).map_while(Result::ok).last() {
-                self.flaw_at(last.next_offset())?;
+                self.damaged_bytes_at(last.next_offset())?;
             }
         }
         Ok(is_repaired)
@@ -127,21 +128,22 @@ impl Log {
     /// When the log is closed, or cannot be read or written.
     pub fn truncate_at_damage(&self) -> Result<bool, StorageError> {
         let first = self.damage().into_iter().next();
-        let Some(Some((segment, flaw))) =
-            first.map(|it| self.same_flaw(&it.offsets)).transpose()?
+        let Some(Some((segment, damaged))) = first
+            .map(|it| self.damaged_bytes_of(&it.offsets))
+            .transpose()?
         else {
             return Ok(false);
         };
-        let kept_in = keep_bytes(&segment, flaw.positions.start..segment.size())?;
+        let kept_in = keep_bytes(&segment, damaged.positions.start..segment.size())?;
         tracing::error!(
-            segment = %segment.path().display(), offset = flaw.offsets.start, kept_in = %kept_in.display(),
+            segment = %segment.path().display(), offset = damaged.offsets.start, kept_in = %kept_in.display(),
             "truncating a damaged segment; the removed bytes are kept"
         );
-        match flaw.offsets.start {
+        match damaged.offsets.start {
             offset if offset > self.log_start_offset() => self.truncate_to(offset)?,
             _ => self.truncate_fully_and_start_at(self.log_start_offset())?,
         }
-        self.note_repair(flaw.offsets);
+        self.note_repair(damaged.offsets);
         self.check_damage_again()?;
         Ok(true)
     }
@@ -162,12 +164,12 @@ impl Log {
         reloaded.inspect_err(|error| self.set_failed(error.clone()))
     }
 
-    pub(super) fn same_flaw(
+    pub(super) fn damaged_bytes_of(
         &self,
         offsets: &Range<i64>,
-    ) -> Result<Option<(Arc<Segment>, Flaw)>, StorageError> {
-        let found = self.flaw_at(offsets.start)?;
-        Ok(found.filter(|(_, flaw)| flaw.offsets == *offsets))
+    ) -> Result<Option<(Arc<Segment>, DamagedBytes)>, StorageError> {
+        let found = self.damaged_bytes_at(offsets.start)?;
+        Ok(found.filter(|(_, damaged)| damaged.offsets == *offsets))
     }
 
     /// Replaces the segment with the damaged `offsets` by one that has `batches` there, unless the log's count of
@@ -183,7 +185,7 @@ impl Log {
         if offsets.start >= self.active_segment()?.base_offset() {
             self.roll_now(now_ms)?;
         }
-        let Some((old, flaw)) = self.same_flaw(offsets)? else {
+        let Some((old, damaged)) = self.damaged_bytes_of(offsets)? else {
             return Ok(false);
         };
         let (location, config) = (self.location(), self.config.load_full());
@@ -191,8 +193,8 @@ impl Log {
             Segment::create_unreserved(&location.dir, old.base_offset(), CLEANED_SUFFIX, &config)?;
         let fill = || -> Result<(), StorageError> {
             old.load(0, old.size())?;
-            let before = old.slice(0, flaw.positions.start)?;
-            let behind = old.slice(flaw.positions.end, old.size())?;
+            let before = old.slice(0, damaged.positions.start)?;
+            let behind = old.slice(damaged.positions.end, old.size())?;
             let parts = [&before[..], batches, &behind[..]];
             for piece in parts.iter().flat_map(|part| part.chunks(COPY_BYTES)) {
                 location.log_dir.claim(self.cleaner(), piece.len())?;

@@ -13,38 +13,18 @@
 //! is deleted, and the log start offset becomes 100. DeleteRecords up to 120 then moves the log start offset to 120 and
 //! deletes no file: segment 100 still has records that can be read.
 
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::MutexGuard;
 
+use super::sync_state::Unsynced;
 use super::{Log, Writer};
 use crate::errors::StorageError;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log_config::LogConfig;
 use crate::segment::Segment;
 use crate::segment::list::SegmentList;
-
-/// A function that the owner of a log has registered, if any.
-#[derive(Default)]
-pub(super) struct Callback(Mutex<Option<Box<dyn Fn() + Send>>>);
-
-impl Callback {
-    pub(super) fn set(&self, callback: impl Fn() + Send + 'static) {
-        *self.0.lock() = Some(Box::new(callback));
-    }
-
-    pub(super) fn call(&self) {
-        self.0.lock().iter().for_each(|callback| callback());
-    }
-}
-
-impl fmt::Debug for Callback {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Callback")
-    }
-}
 
 impl Log {
     /// Registers `callback` to be called whenever the log start offset has moved or the log was truncated. It replaces
@@ -229,7 +209,7 @@ impl Log {
             new_start <= high_watermark,
             "retention deletes records that are not committed"
         );
-        let had_failed = self.has_unsynced_deletion.swap(true, Ordering::SeqCst);
+        let had_failed = self.syncs.set_unsynced(Unsynced::Deletion, true);
         self.log_start_offset.fetch_max(new_start, Ordering::AcqRel);
         self.segments
             .store(Arc::new(SegmentList::new(kept.to_vec())));
@@ -259,10 +239,9 @@ impl Log {
         self.remove_snapshots(|offset| offset < new_start);
         // The deletion must be durable, since only the first segment's name records this log start offset.
         self.sync_dir()?;
-        self.has_unsynced_deletion
-            .store(had_failed || discarded.is_err(), Ordering::SeqCst);
+        (self.syncs).set_unsynced(Unsynced::Deletion, had_failed || discarded.is_err());
         // Only now: until here a power cut could bring back segments that were never flushed.
-        self.recovery_point.fetch_max(new_start, Ordering::AcqRel);
+        self.syncs.on_flushed(new_start);
         Ok(count)
     }
 
@@ -304,7 +283,7 @@ impl Log {
 
     /// Writes `leader-epoch-checkpoint` if an earlier [`Self::flush_epochs_or_warn`] has failed.
     pub(super) fn flush_owed_epochs(&self) {
-        if self.owes_epochs.load(Ordering::Acquire) {
+        if self.syncs.is_unsynced(Unsynced::Epochs) {
             self.flush_epochs_or_warn();
         }
     }
@@ -316,7 +295,7 @@ impl Log {
             tracing::warn!(topic_partition = %self.topic_partition, %error, "cannot write the leader epoch checkpoint");
         }
         let is_owed = self.epochs.read().is_flush_due();
-        self.owes_epochs.store(is_owed, Ordering::Release);
+        self.syncs.set_unsynced(Unsynced::Epochs, is_owed);
         self.note_use();
     }
 

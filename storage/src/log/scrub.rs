@@ -18,11 +18,11 @@ use std::time::Duration;
 
 use highwater_host::clock;
 
-use super::{Likeness, Log};
+use super::{Log, PatchSource};
 use crate::errors::{ReadError, StorageError};
 use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, verify_crc};
 use crate::segment::Segment;
-use crate::segment::check::{CheckedBatches, Flaw};
+use crate::segment::check::{CheckedBatches, DamagedBytes};
 use crate::segment::device::Device;
 use crate::segment::list::SegmentList;
 
@@ -201,7 +201,7 @@ impl Log {
             let reason = "megabytes of it cannot be read; replace the disk";
             return Err(StorageError::corrupt(segment.path(), reason).into());
         }
-        let mut flaws = Vec::new();
+        let mut all_damaged = Vec::new();
         let (start, reached) = self.walk_checked(segments, index, offset, |batches| {
             let start = batches.position() as usize;
             while let Some(batch) = batches.next() {
@@ -213,14 +213,14 @@ impl Log {
                         break;
                     }
                     Ok(_) => {}
-                    Err(fault) => flaws.extend(self.pass_fault(segment, batches, &fault)?),
+                    Err(fault) => all_damaged.extend(self.pass_fault(segment, batches, &fault)?),
                 }
             }
             let (position, offset) = (batches.position() as usize, batches.next_offset());
             Ok((start, Boundary { position, offset }))
         })?;
         // First, since a write takes its whole page to the device.
-        self.repair_from_device(segment, flaws, device)?;
+        self.repair_from_device(segment, all_damaged, device)?;
         let positions = start..reached.position;
         if !device.differences(segment, positions.clone())?.is_empty() {
             self.write_again(segments, index, offset, positions, device)?;
@@ -228,18 +228,18 @@ impl Log {
         Ok(reached)
     }
 
-    /// Repairs those `flaws` that only the page cache has.
+    /// Repairs what of `all_damaged` only the page cache has.
     fn repair_from_device(
         &self,
         segment: &Segment,
-        flaws: Vec<Flaw>,
+        all_damaged: Vec<DamagedBytes>,
         device: &mut Device,
     ) -> Result<(), StorageError> {
         // All are read before one is repaired, since they may share a page.
         let mut copies = Vec::new();
-        for Flaw {
+        for DamagedBytes {
             positions, offsets, ..
-        } in flaws
+        } in all_damaged
         {
             let positions = positions.start as usize..positions.end as usize;
             if positions.len() <= MAX_STRETCH_BYTES
@@ -250,7 +250,7 @@ impl Log {
             }
         }
         for (offsets, stored) in copies {
-            if self.repair(&offsets, &stored, Likeness::Unknown, clock::now_ms())? {
+            if self.repair(&offsets, &stored, PatchSource::Unknown, clock::now_ms())? {
                 tracing::warn!(
                     topic_partition = %self.topic_partition, first_offset = offsets.start, next_offset = offsets.end,
                     "repaired damaged batches in the page cache with their copy on the disk; check the memory and the disk"

@@ -44,7 +44,7 @@ impl Log {
             high_watermark: self.high_watermark(),
             log_end_offset: self.log_end_offset(),
             recovery_point: self.recovery_point(),
-            recovered_end_offset: self.recovered_end_offset,
+            recovered_end_offset: self.syncs.recovered_end_offset(),
             truncations: rewrites.truncations,
             swaps: rewrites.swaps,
             segments: segments

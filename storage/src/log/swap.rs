@@ -92,11 +92,10 @@ impl Log {
         let last = segments.index_for(base_offset) + group.len() - 1;
         let end_offset = segments.end_offset_of(last, self.log_end_offset());
         self.checkpoint_flushed_below(end_offset)?;
-        let gap = cleaned_end_offset..end_offset;
-        rewrites.gaps.add(&self.location().dir, gap, &segments)?;
+        self.list_gap(cleaned_end_offset..end_offset)?;
         check_spare_descriptors(&self.location().dir)?;
         let removals = removed_below
-            .map(|offset| self.begin_removal(offset))
+            .map(|offset| self.history.removals.begin_removal(&self.dir(), offset))
             .transpose()?;
         self.forget_txn_checksums(&mut rewrites);
         let new = self
@@ -118,7 +117,7 @@ impl Log {
             self.segments.store(Arc::new(SegmentList::new(list)));
         }
         if let Some(removals) = removals {
-            self.publish_removals(removals);
+            self.history.removals.publish(removals);
         }
         if let [_, merged @ ..] = group
             && !merged.is_empty()

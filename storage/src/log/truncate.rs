@@ -14,6 +14,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use super::defects::undecided::Undecided;
 use super::evicted_producers::load_evicted_files;
 use super::listing::{LOST_SUFFIX, Listing, remove};
 use super::producer_recovery::recover_producers;
@@ -21,12 +22,11 @@ use super::producers::Replay;
 use super::recovery::{OnDisk, Trust, recover_segment};
 use super::recovery_mark::RECOVERY_MARK;
 use super::roll_clock::RollClock;
-use super::undecided::Undecided;
 use super::{Log, Rewrites, Writer};
 use crate::checkpoint::LEADER_EPOCH_CHECKPOINT;
 use crate::errors::{ReadError, StorageError};
 use crate::mapped_file::check_spare_descriptors;
-use crate::segment::check::{Fault, Flaw};
+use crate::segment::check::{DamagedBytes, Fault};
 use crate::segment::list::SegmentList;
 use crate::segment::{IndexBuilder, LOG_FIRST, Segment, file_name};
 
@@ -94,7 +94,7 @@ impl Log {
         if offset < log_end_offset && self.active_segment()?.has_damage() {
             // Only the recovery point can tell a start where a log ends that ends in damage.
             self.checkpoint_flushed_below(self.log_end_offset())?;
-            self.forget_damage(&self.mended()?);
+            self.defects.damage.forget(&self.mended()?);
             self.list_recovered_damage()?;
         }
         Ok(())
@@ -135,9 +135,9 @@ impl Log {
         check_spare_descriptors(&self.location().dir)?;
         let old_start = self.log_start_offset();
         self.replace_tail(rewrites, writer, last, end, new_end, kept_at_ms)
-            .and_then(|()| self.trim_gaps(rewrites))
+            .and_then(|()| self.trim_gaps())
             .inspect_err(|error| self.set_failed(error.clone()))?;
-        self.forget_holes(|hole| hole.start >= new_end);
+        (self.defects.holes).forget(&self.dir(), |hole| hole.start >= new_end);
         self.forget_placeholder(new_end)?;
         if new_end < old_start {
             self.checkpoint_log_start_offset()?;
@@ -189,10 +189,10 @@ impl Log {
                         Ok(batch) if batch.header.last_offset() >= offset => break,
                         Ok(batch) => (batch.end_position(), batch.header.next_offset()),
                         Err(fault) => {
-                            let flaw = batches.pass(&fault);
-                            if stays(&flaw, &fault, offset) {
-                                (flaw.positions.end, flaw.offsets.end.min(offset))
-                            } else if flaw.offsets.is_empty() {
+                            let damaged = batches.pass(&fault);
+                            if stays(&damaged, &fault, offset) {
+                                (damaged.positions.end, damaged.offsets.end.min(offset))
+                            } else if damaged.offsets.is_empty() {
                                 continue;
                             } else {
                                 break;
@@ -246,7 +246,7 @@ impl Log {
         // The list first, then the ends: a reader that sees an end also sees that its list is old.
         self.segments.store(Arc::new(SegmentList::new(list)));
         self.log_end_offset.store(new_end, Ordering::Release);
-        self.flush_owed_offset.fetch_min(new_end, Ordering::SeqCst);
+        self.syncs.on_truncated(new_end);
         self.high_watermark.fetch_min(new_end, Ordering::AcqRel);
         // The batch that held the log start offset may have been removed. If it is fetched again, it comes back whole.
         self.log_start_offset.fetch_min(new_end, Ordering::AcqRel);
@@ -299,7 +299,7 @@ impl Log {
             load_evicted_files(&mut writer.producers, &mut replay, &segments)?;
         }
         let producers = &mut writer.producers;
-        let undecided = if self.undecided.load().is_some() {
+        let undecided = if self.defects.undecided.load().is_some() {
             // Each abort behind the damage was indexed without it.
             self.forget_txn_checksums(rewrites);
             let mut listing = Listing::default();
@@ -311,7 +311,7 @@ impl Log {
             (undecided.iter()).try_for_each(|it| it.write(replay.dir))?;
             undecided
         };
-        self.undecided.store(undecided.map(Arc::new));
+        self.defects.undecided.store(undecided.map(Arc::new));
         self.on_producers_rebuilt(&mut writer.producers);
         Ok(())
     }
@@ -372,17 +372,14 @@ impl Log {
         } else {
             self.replace_all_segments(offset, kept_at_ms)?
         };
-        self.forget_holes(|_| true);
+        (self.defects.holes).forget(&self.dir(), |_| true);
         // The next start removes the file.
-        self.undecided.store(None);
+        self.defects.undecided.store(None);
         self.segments.store(Arc::new(SegmentList::new(vec![new])));
         self.log_end_offset.store(offset, Ordering::Release);
         self.log_start_offset.store(offset, Ordering::Release);
         self.high_watermark.store(offset, Ordering::Release);
-        self.recovery_point.store(offset, Ordering::Release);
-        self.forget_synced_place();
-        self.synced_offset.store(offset, Ordering::SeqCst);
-        self.flush_owed_offset.fetch_min(offset, Ordering::SeqCst);
+        self.syncs.on_replaced(offset);
         writer.index_builder = IndexBuilder::new();
         writer.roll_clock = RollClock::of_old_segment(0);
         writer.tail_is_dirty = false;
@@ -390,7 +387,7 @@ impl Log {
         writer.producers.set_evicted_files([]);
         self.on_producers_rebuilt(&mut writer.producers);
         self.on_shortened.call();
-        self.trim_gaps(rewrites)
+        self.trim_gaps()
             .inspect_err(|error| self.set_failed(error.clone()))?;
         {
             let mut epochs = self.epochs.write();
@@ -479,10 +476,10 @@ impl Log {
     }
 }
 
-/// Whether `flaw`, which begins with `fault`, stays in a log that is truncated to `offset`. One that reaches beyond the
-/// offset goes if its batches have their checksums, since those that are to be removed could pass for sound afterwards.
-fn stays(flaw: &Flaw, fault: &Fault, offset: i64) -> bool {
-    flaw.hides_records()
-        && flaw.offsets.start < offset
-        && (flaw.offsets.end <= offset || matches!(fault, Fault::Batch(_)))
+/// Whether the `damaged` bytes, which begin with `fault`, stay in a log that is truncated to `offset`. If they reach beyond
+/// it, they go if their batches have their checksums, since those that are to be removed could pass for sound afterwards.
+fn stays(damaged: &DamagedBytes, fault: &Fault, offset: i64) -> bool {
+    damaged.hides_records()
+        && damaged.offsets.start < offset
+        && (damaged.offsets.end <= offset || matches!(fault, Fault::Batch(_)))
 }

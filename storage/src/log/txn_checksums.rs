@@ -118,7 +118,7 @@ impl Log {
             },
         )?;
         if !skipped.is_empty() {
-            if !self.damage.is_any() {
+            if !self.defects.damage.is_any() {
                 self.list_recovered_damage()?;
             }
             let reason = "the index is damaged, and so are batches that it is built from";

@@ -268,9 +268,9 @@ impl Log {
         }
         let dir = &self.location().dir;
         let written = mark.write(dir);
-        self.has_mark.store(true, Ordering::SeqCst);
+        self.syncs.on_marked();
         if self.failure().is_some() {
-            self.remove_mark();
+            self.syncs.remove_mark(&self.location().dir);
         }
         written.map_err(|error| StorageError::io("write", dir.join(RECOVERY_MARK), error))
     }
@@ -314,21 +314,11 @@ impl Log {
     /// it invalid. The whole log then counts as not covered, so that a new one is soon written. The checksums of the
     /// transaction indexes go too.
     pub(super) fn forget_mark(&self, rewrites: &mut Rewrites, writer: &mut Writer) {
-        self.remove_mark();
+        self.syncs.remove_mark(&self.location().dir);
         self.forget_txn_checksums(rewrites);
         rewrites.unmarked_bytes = self.size_in_bytes();
         writer.last_batch = None;
         self.note_use();
-    }
-
-    /// Deletes the `recovery-mark` file, if there may be one, so that the next start verifies the log from the recovery
-    /// point on. An error is only logged.
-    pub(super) fn remove_mark(&self) {
-        if self.has_mark.swap(false, Ordering::SeqCst)
-            && let Err(error) = remove(&self.location().dir.join(RECOVERY_MARK))
-        {
-            tracing::warn!(%error, "cannot remove the recovery mark");
-        }
     }
 
     /// Flushes the log and takes a producer snapshot at the flushed offset, if it has grown by [`MARKS_PER_FLUSH`]

@@ -3,7 +3,7 @@
 //! The batch behind such a gap cannot go into a segment that begins at the log's end, so its segment begins with it. A
 //! start must take the gap between the two segments neither for a [hole](super::holes) nor for records that a crash has
 //! lost, and the log must never end in it. So the segment gets its name only when the batch is on disk and the gap is
-//! [listed](super::gaps).
+//! [listed](super::compaction_history::gaps).
 //!
 //! For example, the follower's log ends at offset 500 and the leader's next batch begins at 3,000,000,000. An index
 //! entry has 31 bits for the distance from the base offset, so the batch goes into a new segment 3,000,000,000, and
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use parking_lot::MutexGuard;
 
-use super::gaps::Gaps;
+use super::compaction_history::gaps::Gaps;
 use super::listing::Listing;
 use super::open::OpenLog;
 use super::{AppendOrigin, Log, Writer};
@@ -38,7 +38,7 @@ impl Log {
     ) -> Result<Arc<Segment>, AppendError> {
         let gap = self.log_end_offset()..header.base_offset;
         // The rewriting lock must be taken before the writer lock.
-        let mut rewrites = MutexGuard::unlocked(writer, || self.rewriting.lock());
+        let _rewriting = MutexGuard::unlocked(writer, || self.rewriting.lock());
         self.check_open()?;
         if self.log_end_offset() != gap.start {
             let reason = format!("the log no longer ends at {}", gap.start);
@@ -52,7 +52,7 @@ impl Log {
         staged.write_at_end(&mut [IoSlice::new(batch)])?;
         let synced = staged.sync_batches();
         synced.map_err(|error| StorageError::io("flush", staged.path(), error.into_source()))?;
-        rewrites.gaps.add(dir, gap, &self.segments.load_full())?;
+        self.list_gap(gap)?;
         Segment::rename_files(dir, header.base_offset, LOG_LAST, CLEANED_SUFFIX, "")?;
         let new = Arc::new(staged.reopen_in(dir, config));
         new.txn_index.assume_empty();

@@ -62,10 +62,8 @@ impl LogManager {
                 let config = config_of(&topic_partition.topic);
                 let open = || self.open_log(log_dir, topic_partition, dir, config, now_ms);
                 // Whatever is wrong with one log, the others come up.
-                let result =
-                    std::panic::catch_unwind(AssertUnwindSafe(open)).unwrap_or_else(|_| {
-                        Err(StorageError::corrupt(dir, "opening the log panicked"))
-                    });
+                let result = std::panic::catch_unwind(AssertUnwindSafe(open))
+                    .unwrap_or_else(|_| Err(StorageError::Panicked { dir: dir.clone() }));
                 match result {
                     Ok(log) => opened.push((topic_partition.clone(), log)),
                     Err(error) => self.put_offline(topic_partition, error),

@@ -54,7 +54,7 @@ pub(crate) enum Fault {
     Epoch(i32),
 }
 
-/// What the bytes of a [`Flaw`] are, as far as that can be told.
+/// What the bytes of a [`DamagedBytes`] are, as far as that can be told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shape {
     /// Exactly one batch, by its length or by its checksum.
@@ -70,7 +70,7 @@ pub(crate) enum Shape {
 
 /// The bytes between two sound batches, or before the first or behind the last.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Flaw {
+pub(crate) struct DamagedBytes {
     pub(crate) positions: Range<u32>,
     /// The offsets that these bytes may have had.
     pub(crate) offsets: Range<i64>,
@@ -78,7 +78,7 @@ pub(crate) struct Flaw {
     pub(crate) reason: String,
 }
 
-impl Flaw {
+impl DamagedBytes {
     /// Whether it stands in the place of records.
     pub(crate) fn hides_records(&self) -> bool {
         self.shape != Shape::CutOff && !self.offsets.is_empty()
@@ -152,7 +152,7 @@ impl<'a> CheckedBatches<'a> {
     }
 
     /// Moves on from `fault` to the next sound batch, and returns what lies between.
-    pub(crate) fn pass(&mut self, fault: &Fault) -> Flaw {
+    pub(crate) fn pass(&mut self, fault: &Fault) -> DamagedBytes {
         let start = self.position;
         let suspects = self.suspects(fault);
         let behind = (suspects.last()).map_or(start, |last| last.end_position() as usize);
@@ -173,7 +173,7 @@ impl<'a> CheckedBatches<'a> {
             _ => Shape::Unknown,
         };
         let end_offset = sound.map_or(self.expected.end_offset, |(_, header)| header.base_offset);
-        Flaw {
+        DamagedBytes {
             positions: start as u32..self.position(),
             offsets: self.next_offset()..end_offset,
             shape,

@@ -7,7 +7,7 @@ use crate::index::{OffsetEntry, TimeEntry};
 use crate::mapped_file::{FileMap, will_need};
 use crate::record_batch::{BatchHeader, Batches, verify_crc};
 
-use super::check::{CheckedBatches, Expected, Fault, Flaw};
+use super::check::{CheckedBatches, DamagedBytes, Expected, Fault};
 use super::{IndexBuilder, Segment};
 
 /// A walk that has not found its batch in this many bytes has no index entry to go by: from there on the file is read
@@ -411,15 +411,15 @@ impl Segment {
         &self,
         batches: &mut CheckedBatches<'_>,
         fault: &Fault,
-    ) -> Result<Flaw, StorageError> {
-        let flaw = batches.pass(fault);
+    ) -> Result<DamagedBytes, StorageError> {
+        let damaged = batches.pass(fault);
         self.check_readable()?;
         tracing::warn!(
-            segment = %self.path().display(), positions = ?flaw.positions, damage = %fault,
+            segment = %self.path().display(), positions = ?damaged.positions, damage = %fault,
             "skipping damaged bytes; they stay in the segment"
         );
         self.set_has_damage(true);
-        Ok(flaw)
+        Ok(damaged)
     }
 
     /// Whether the batch that a time index entry names has the entry's timestamp.

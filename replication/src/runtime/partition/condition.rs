@@ -30,7 +30,8 @@ impl Partition {
         } else if is_stopped_when_full && log.is_disk_full() {
             Some(Obstacle::NoSpace(log.log_dir()))
         } else if let Some(damage) = log.damage().into_iter().next() {
-            Some(Obstacle::Damaged(damage))
+            let copies = self.copies_of(&damage);
+            Some(Obstacle::Damaged(damage, copies))
         } else {
             let syncs = log.disk_state().syncs;
             of_fetcher(is_in_sync)

@@ -4,13 +4,14 @@
 //! for a leader. An error would end the loops of some clients, and make others skip records that are not lost.
 
 use highwater_host::clock;
-use highwater_storage::log::{Copies, DamagedBatches};
+use highwater_storage::log::Damage;
 use highwater_storage::{ReadError, StorageError};
 use thiserror::Error;
 
 use super::role::Partition;
 use crate::runtime::error::PartitionError;
 use crate::runtime::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
+use crate::state::repair::Copies;
 
 /// Why damaged batches were not given up.
 #[derive(Debug, Error)]
@@ -38,10 +39,13 @@ impl Partition {
         Ok(PartitionRead { removals, ..read? })
     }
 
-    /// Whether another replica may have a sound copy of `damage`, or it may turn out to be none.
-    fn may_be_repaired(&self, damage: &DamagedBatches) -> bool {
-        (self.view.load().replicas.len() > 1 || damage.may_be_sound)
-            && !matches!(damage.copies, Copies::None | Copies::Later(_))
+    /// What the other replicas are known to have of `damage`, which is listed in this replica's log.
+    pub fn copies_of(&self, damage: &Damage) -> Copies {
+        (self.context.repairs).copies_of(self.topic_id, &self.log, damage)
+    }
+
+    fn may_be_repaired(&self, damage: &Damage) -> bool {
+        (self.copies_of(damage)).is_worth_waiting(damage, self.view.load().replicas.len())
     }
 
     /// Fails if known damage that may be repaired hides `offset`. Does not touch the disk.
@@ -94,12 +98,13 @@ impl Partition {
     ///
     /// # Errors
     /// [`GiveUpError`]; nothing has changed then.
-    pub fn give_up(&self, offset: i64) -> Result<Option<DamagedBatches>, GiveUpError> {
+    pub fn give_up(&self, offset: i64) -> Result<Option<Damage>, GiveUpError> {
         let Some(damage) = self.log.damage_at(offset)? else {
             return Ok(None);
         };
-        if damage.copies != Copies::None && self.view.load().replicas.len() > 1 {
-            return Err(GiveUpError::MayHaveCopy(damage.copies));
+        let copies = self.copies_of(&damage);
+        if !copies.allows_giving_up(self.view.load().replicas.len()) {
+            return Err(GiveUpError::MayHaveCopy(copies));
         }
         let is_given_up = self.log.give_up(&damage.offsets, clock::now_ms())?;
         is_given_up

@@ -2,9 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
+use crate::state::repair::Copies;
 use highwater_host::clock;
 use highwater_storage::StorageError;
-use highwater_storage::log::Copies;
 use highwater_storage::log::{Log, Removals};
 use highwater_storage::record_batch::Batches;
 
@@ -199,7 +199,12 @@ impl Partition {
     /// What this follower has to do about batches that it has, but that are wrong or damaged.
     fn mending_step(&self, sent: FetchPosition, leader: LeaderRemovals) -> Option<RemovalStep> {
         let is_on_leader = |copies| self.view.load().leader.map(Copies::WholeLog) == Some(copies);
-        if self.log.damage().iter().any(|it| is_on_leader(it.copies)) {
+        if self
+            .log
+            .damage()
+            .iter()
+            .any(|it| is_on_leader(self.copies_of(it)))
+        {
             return Some(RemovalStep::ReplaceDamaged);
         }
         let checked = self.checked_restored_offset.load(Ordering::Relaxed);

@@ -153,15 +153,17 @@ impl Partition {
             is_observer: AtomicBool::new(false),
         };
         partition.note_settings(settings);
-        partition.context.repairs.watch(topic_id, &partition.log);
+        (partition.context.repairs).watch(
+            topic_id,
+            &partition.log,
+            &partition.high_watermark_watch,
+        );
         let readers = [
             &partition.high_watermark_watch,
             &partition.log_end_watch,
             &partition.flush_watch,
         ]
         .map(Arc::clone);
-        let consumers = Arc::clone(&partition.high_watermark_watch);
-        (partition.log).on_damage_settled(move || consumers.wake_all());
         (partition.log).on_shortened(move || readers.iter().for_each(|watch| watch.wake_all()));
         partition
     }

@@ -125,7 +125,7 @@ fn log_end(log: &Log) -> LogEnd {
     let offset = log.first_hole().map_or(log.log_end_offset(), |hole| {
         // Restoring an older copy of the files also sets the high watermark back. If no record is
         // actually missing, the whole log counts, and the other replicas lose nothing to it.
-        let committed = if log.lacks_records() {
+        let committed = if log.defects().lacks_records() {
             log.high_watermark()
         } else {
             log.log_end_offset()
@@ -153,7 +153,7 @@ fn intact(log: &Log) -> Intact {
         Intact::Whole { log_start_offset }
     } else if log.outdated_log().is_some() || log.is_incomplete() {
         Intact::Unknown
-    } else if let Some(last) = log.hole_before_intact_tail() {
+    } else if let Some(last) = log.defects().hole_before_intact_tail(log.log_end_offset()) {
         let end = end_at(log, log.log_end_offset());
         Intact::BehindHoles { last, end }
     } else {

@@ -31,6 +31,7 @@ impl ErrorCode for StorageError {
             Self::Io { .. }
             | Self::NoSpace { .. }
             | Self::Corrupt { .. }
+            | Self::Panicked { .. }
             | Self::DirectoryInUse { .. }
             | Self::Offline { .. } => ResponseError::KafkaStorageError,
         }

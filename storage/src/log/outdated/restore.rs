@@ -15,7 +15,6 @@ use super::{OutdatedLog, rename};
 use crate::checkpoint::{Durability, write_leader_epochs};
 use crate::errors::StorageError;
 use crate::leader_epoch_cache::LeaderEpochCache;
-use crate::log::damage::Damage;
 use crate::log::epoch_check::EpochCheck;
 use crate::log::evicted_producers::load_evicted_files;
 use crate::log::holes::{extents, gaps_between};
@@ -25,7 +24,8 @@ use crate::log::listing::{
 use crate::log::open::OpenLog;
 use crate::log::producer_recovery::recover_producers;
 use crate::log::producers::Replay;
-use crate::log::recovery::{OnDisk, Tail, Trust, rebuild_missing_indexes, recover_segment};
+use crate::log::recovery::{OnDisk, SegmentEnd, Trust, rebuild_missing_indexes, recover_segment};
+use crate::log::trailing_bytes::TrailingBytes;
 use crate::log::{Log, Rewrites};
 use crate::segment::list::SegmentList;
 use crate::segment::{Segment, TXN_INDEX_SUFFIX, file_name};
@@ -104,25 +104,19 @@ impl Log {
         );
         let old = self.update_outdated_log(&old, old.needed_below.max(old.end_offset))?;
         self.begin_anew_locked(&mut rewrites, old.base_offsets[0], Some(now_ms))?;
-        self.describe_old_segments(&mut rewrites, &old)?;
+        self.describe_old_segments(&old)?;
         self.take_old_segments(&mut rewrites, &old, now_ms)
             .inspect_err(|error| self.set_failed(error.clone()))
     }
 
     /// Writes the removals, gaps and leader epochs of `old`, none of which does harm to the empty log.
-    fn describe_old_segments(
-        &self,
-        rewrites: &mut Rewrites,
-        old: &OutdatedLog,
-    ) -> Result<(), StorageError> {
+    fn describe_old_segments(&self, old: &OutdatedLog) -> Result<(), StorageError> {
         let dir = &self.location().dir;
-        self.set_removals_locked(old.removed_below, None)?;
+        (self.history.removals).set(dir, old.removed_below, None, self.log_end_offset())?;
         // An outdated log has no hole, so whatever one of its segments lacks is a gap of compaction. The list is
         // narrowed to the real gaps once the segments are open.
         let ranges = old.base_offsets.windows(2).map(|pair| pair[0]..pair[1]);
-        let gaps = rewrites.gaps.with_ranges(ranges.collect());
-        gaps.write(dir)?;
-        rewrites.gaps = gaps;
+        self.history.gaps.replace(dir, ranges.collect())?;
         let epochs = Vec::from_iter(old.epochs.iter().map(|(epoch, start)| (epoch.0, *start)));
         write_leader_epochs(dir, &epochs, Durability::Synced)
     }
@@ -147,8 +141,7 @@ impl Log {
         self.load_old_segments(segments, tail, &listing, old, now_ms)?;
         // Any wider range would let a segment that is lost later pass for a gap of compaction.
         let gaps = gaps_between(&extents).map(|(_, gap)| gap);
-        rewrites.gaps = rewrites.gaps.with_ranges(gaps.collect());
-        rewrites.gaps.write(dir)?;
+        self.history.gaps.replace(dir, gaps.collect())?;
         self.outdated.store(None);
         self.forget_mark(rewrites, &mut self.writer.lock());
         self.checkpoint_flushed_below(self.log_end_offset())?;
@@ -160,7 +153,7 @@ impl Log {
     fn load_old_segments(
         &self,
         segments: Vec<Segment>,
-        tail: Tail,
+        tail: SegmentEnd,
         listing: &Listing,
         old: &OutdatedLog,
         now_ms: i64,
@@ -194,13 +187,12 @@ impl Log {
         let mut writer = self.writer.lock();
         load_evicted_files(&mut writer.producers, &mut replay, &segments)?;
         let undecided = recover_producers(&mut writer.producers, &segments, listing, replay, None)?;
-        self.undecided.store(undecided.map(Arc::new));
+        self.defects.undecided.store(undecided.map(Arc::new));
         writer.index_builder = tail.index_builder;
         *self.epochs.write() = epochs;
         self.log_end_offset.store(end_offset, Ordering::Release);
         self.segments.store(Arc::new(segments));
-        self.recovery_point.store(end_offset, Ordering::Release);
-        self.synced_offset.store(end_offset, Ordering::SeqCst);
+        self.syncs.on_replaced(end_offset);
         self.high_watermark.store(end_offset, Ordering::Release);
         self.log_start_offset.store(start_offset, Ordering::Release);
         self.on_producers_rebuilt(&mut writer.producers);
@@ -212,7 +204,7 @@ impl Log {
         &self,
         listing: &Listing,
         old: &OutdatedLog,
-    ) -> Result<(Vec<Segment>, Tail), StorageError> {
+    ) -> Result<(Vec<Segment>, SegmentEnd), StorageError> {
         let (dir, config) = (&self.location().dir, self.config.load_full());
         let interval = config.index_interval_bytes;
         let mut segments = Vec::new();
@@ -228,7 +220,7 @@ impl Log {
         };
         rebuild_missing_indexes(rolled, listing, interval)?;
         // An append that failed, as on a full disk, may have left bytes behind the log's end.
-        let mut cut = |segment: &mut Segment, damage: &Damage| {
+        let mut cut = |segment: &mut Segment, damage: &TrailingBytes| {
             if damage.offset >= old.end_offset {
                 segment.truncate_to(damage.position, true)
             } else {

@@ -11,7 +11,7 @@ use highwater_host::testing::BadBlocks;
 use super::transactions::{ABORT, end, write};
 use super::*;
 use crate::errors::ReadError;
-use crate::log::{CompactionError, Likeness};
+use crate::log::{CompactionError, PatchSource};
 use crate::producer_state::TxnCheck;
 use crate::{check_intact, write_intact};
 
@@ -88,7 +88,7 @@ fn withheld(log: &Log) -> Vec<i64> {
 fn repair(log: &Log, offsets: &Range<i64>) {
     let copy = stored(offsets.clone());
     assert!(
-        log.repair(offsets, &copy, Likeness::Uncompacted, NOW_MS)
+        log.repair(offsets, &copy, PatchSource::Uncompacted, NOW_MS)
             .unwrap()
     );
     assert_eq!(log.check_damage_again().unwrap(), []);

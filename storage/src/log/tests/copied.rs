@@ -57,7 +57,7 @@ fn start_and_acknowledge(root: &Path) -> (Syncs, Syncs) {
     let logs = logs.unwrap();
     let log = get(&logs, "a");
     append(&log, &batch(0, 1)).unwrap();
-    log.owe_flush_below(log.log_end_offset());
+    log.syncs.owe_up_to(log.log_end_offset());
     let for_record = Syncs::during(|| log.flush_owed().unwrap());
     logs.run_flush(0, NOW_MS);
     logs.write_checkpoints().unwrap();

@@ -226,7 +226,10 @@ fn what_follows_an_older_copy_is_served_but_not_trusted() {
         overlay();
         for _ in 0..2 {
             assert_eq!(stored.look(), (Some(hole.clone()), count, false));
-            assert_eq!(stored.run(Log::lacks_records).0, count < 35);
+            assert_eq!(
+                stored.run(|log| log.defects().lacks_records()).0,
+                count < 35
+            );
         }
     }
 }

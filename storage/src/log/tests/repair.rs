@@ -7,7 +7,7 @@ use super::*;
 use crate::checkpoint::Durability;
 use crate::errors::ReadError;
 use crate::index::AbortedTxn;
-use crate::log::{Likeness, flush_owed_together};
+use crate::log::{PatchSource, flush_owed_together};
 use crate::producer_state::TxnCheck;
 use crate::record_batch::Effort;
 use crate::types::TopicId;
@@ -88,7 +88,7 @@ fn answers(log: &Log, right: Option<&Answers>) -> Answers {
             let copy = right.unwrap().batches.range(offsets.clone());
             let copy = Vec::from_iter(copy.flat_map(|(_, batch)| batch).copied());
             assert!(
-                log.repair(&offsets, &copy, Likeness::Uncompacted, NOW_MS)
+                log.repair(&offsets, &copy, PatchSource::Uncompacted, NOW_MS)
                     .unwrap()
             );
             assert_eq!(log.check_damage_again().unwrap(), []);
@@ -236,18 +236,18 @@ fn a_copy_must_be_sound_and_whole_and_of_the_same_history() {
     let mut unsound = placed(&batch(2, 2), 2, 0);
     unsound[70] ^= 1;
     let smaller = placed(&batch(3, 1), 3, 0);
-    for (copy, likeness) in [
-        (unsound, Likeness::CompactedAlike),
-        (placed(&batch(2, 2), 2, 1), Likeness::CompactedAlike),
-        (placed(&batch(2, 2), 3, 0), Likeness::CompactedAlike),
-        (smaller.clone(), Likeness::Uncompacted),
-        (smaller.clone(), Likeness::Unknown),
-        (Vec::new(), Likeness::Uncompacted),
+    for (copy, source) in [
+        (unsound, PatchSource::CompactedAlike),
+        (placed(&batch(2, 2), 2, 1), PatchSource::CompactedAlike),
+        (placed(&batch(2, 2), 3, 0), PatchSource::CompactedAlike),
+        (smaller.clone(), PatchSource::Uncompacted),
+        (smaller.clone(), PatchSource::Unknown),
+        (Vec::new(), PatchSource::Uncompacted),
     ] {
-        assert!(!log.repair(&(2..4), &copy, likeness, NOW_MS).unwrap());
+        assert!(!log.repair(&(2..4), &copy, source, NOW_MS).unwrap());
     }
     assert!(
-        log.repair(&(2..4), &smaller, Likeness::CompactedAlike, NOW_MS)
+        log.repair(&(2..4), &smaller, PatchSource::CompactedAlike, NOW_MS)
             .unwrap()
     );
     assert_eq!(offsets(&log), [0, 1, 3, 4, 5]);
@@ -346,7 +346,7 @@ fn a_damaged_batch_that_a_start_replays_costs_no_later_one_and_makes_none_a_dupl
         let log = fixture.open_after_crash(0);
         assert_eq!(log.log_end_offset(), 3);
         assert!(
-            log.repair(&(0..1), &sound, Likeness::Uncompacted, NOW_MS)
+            log.repair(&(0..1), &sound, PatchSource::Uncompacted, NOW_MS)
                 .unwrap()
         );
         assert!(append(&log, &of_producer(0)).unwrap().duplicate);
@@ -379,7 +379,7 @@ fn another_replica_can_take_over_what_was_given_up() {
     let copy = one.read(2, 1, 4, true).unwrap().records;
     assert!(
         other
-            .repair(&(2..4), &copy, Likeness::Uncompacted, NOW_MS)
+            .repair(&(2..4), &copy, PatchSource::Uncompacted, NOW_MS)
             .unwrap()
     );
     assert_eq!(offsets(&other), [0, 1, 4, 5]);
@@ -399,7 +399,7 @@ fn a_first_part_from_a_compacted_log_leaves_the_rest_damaged() {
     assert_eq!(log.damage_at(2).unwrap().unwrap().offsets, 2..6);
     let part = placed(&batch(3, 1), 3, 0);
     assert!(
-        log.repair(&(2..6), &part, Likeness::CompactedPart, NOW_MS)
+        log.repair(&(2..6), &part, PatchSource::CompactedPart, NOW_MS)
             .unwrap()
     );
     assert_eq!(offsets(&log), [0, 1, 3]);

@@ -4,11 +4,11 @@ use std::fmt::Debug;
 
 use super::compaction::{compacted, keyed, pass};
 use super::*;
-use crate::log::gaps::Gaps;
-use crate::log::holes::remember_holes;
+use crate::log::compaction_history::gaps::Gaps;
+use crate::log::compaction_history::whole_from::read_whole_from;
+use crate::log::defects::holes::remember_holes;
 use crate::log::listing::{GAPS, HOLES, Listing, OUTDATED_LOG, REMOVALS, WHOLE_FROM};
 use crate::log::outdated::OutdatedLog;
-use crate::log::whole_from::read_whole_from;
 
 fn compacted_log() -> (Fixture, Log) {
     let fixture = Fixture::new(compacted());
@@ -61,8 +61,7 @@ fn the_offset_from_which_a_copy_is_whole() {
     log.raise_whole_from(77).expect("raised");
     let listing = Listing::of(&fixture.dir()).expect("listed");
     assert_no_flip_is_believed(&fixture.dir().join(WHOLE_FROM), || {
-        log.set_whole_from(read_whole_from(&log.dir(), &listing).expect("read"));
-        log.whole_from()
+        read_whole_from(&log.dir(), &listing).expect("read")
     });
 }
 
@@ -72,7 +71,10 @@ fn the_removed_tombstones() {
     log.set_removals(12, None).expect("set");
     let version = log.removals().version;
     assert_no_flip_is_believed(&fixture.dir().join(REMOVALS), || {
-        log.load_removals().expect("read");
+        log.history
+            .removals
+            .load(&log.dir(), log.high_watermark())
+            .expect("read");
         (log.removals().below, log.removals().version == version)
     });
 }

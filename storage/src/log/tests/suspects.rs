@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::compaction::{compacted, keyed};
 use super::*;
 use crate::errors::ReadError;
-use crate::log::{CompactionError, Likeness};
+use crate::log::{CompactionError, PatchSource};
 
 /// A batch of the same size at every offset.
 fn one(offset: i64, epoch: i32, value: u8) -> Vec<u8> {
@@ -78,11 +78,11 @@ fn of_two_batches_that_overlap_each_that_can_have_moved_is_withheld() {
         let own = std::fs::read(&files(&fixture.dir(), ".log")[0]).unwrap();
         let first = &own[size()..2 * size()];
         if index == 2 && damaged.start == 1 {
-            assert!(!(log.repair(&damaged, first, Likeness::CompactedPart, NOW_MS)).unwrap());
+            assert!(!(log.repair(&damaged, first, PatchSource::CompactedPart, NOW_MS)).unwrap());
         }
         let copy = kept.into_iter().filter(|it| damaged.contains(it));
         let copy = Vec::from_iter(copy.flat_map(|it| one(it, 0, 0)));
-        assert!((log.repair(&damaged, &copy, Likeness::CompactedAlike, NOW_MS)).unwrap());
+        assert!((log.repair(&damaged, &copy, PatchSource::CompactedAlike, NOW_MS)).unwrap());
         assert_eq!(served(&log), (kept.to_vec(), vec![]));
     }
 }
@@ -105,7 +105,7 @@ fn stale_batches_are_damage_however_many_they_are_and_also_after_a_restart() {
         let log = reopened(&fixture, log);
         assert_eq!(served(&log), expected);
         let copy = run(stale.clone(), 2, 1);
-        assert!((log.repair(&stale, &copy, Likeness::Uncompacted, NOW_MS)).unwrap());
+        assert!((log.repair(&stale, &copy, PatchSource::Uncompacted, NOW_MS)).unwrap());
         assert!(is_whole(&log, 200));
         assert_eq!(log.epoch_starts(), [(0, 0), (2, 5)]);
     }
@@ -119,7 +119,7 @@ fn batches_that_fit_each_other_outweigh_the_checkpoint_if_no_replica_has_others(
         overwrite(&fixture, 5 * size(), &other);
         assert_eq!(served(&log).1.pop(), Some(5..30));
         let is_believed = if has_same_copy {
-            log.repair(&(5..30), &other, Likeness::Uncompacted, NOW_MS)
+            log.repair(&(5..30), &other, PatchSource::Uncompacted, NOW_MS)
         } else {
             log.believe_batches(&(5..30))
         };
@@ -216,7 +216,7 @@ fn after_a_crash_damage_at_the_synced_end_keeps_its_offsets() {
     assert!(log.is_incomplete());
     assert_eq!(append(&log, &batch(0, 1)).unwrap().base_offset, 20);
     let copy = run(17..20, 0, 0);
-    assert!((log.repair(&(17..20), &copy, Likeness::Uncompacted, NOW_MS)).unwrap());
+    assert!((log.repair(&(17..20), &copy, PatchSource::Uncompacted, NOW_MS)).unwrap());
     assert!(is_whole(&log, 21));
 }
 
@@ -239,7 +239,7 @@ fn a_truncation_beside_damage_keeps_the_offsets_below_it() {
         if !damaged.is_empty() {
             assert_eq!(served(&log).1, std::slice::from_ref(&damaged));
             let copy = run(damaged.clone(), 0, 0);
-            assert!((log.repair(&damaged, &copy, Likeness::Uncompacted, NOW_MS)).unwrap());
+            assert!((log.repair(&damaged, &copy, PatchSource::Uncompacted, NOW_MS)).unwrap());
         }
         assert!(is_whole(&log, 30), "{zeroed:?}");
     }
@@ -266,7 +266,7 @@ fn a_compacted_copy_may_lack_the_second_of_two_batches_that_overlap() {
     let batches = [0, 10, 20, 40, 41].map(|it| one(it, 0, 0));
     let (fixture, log) = with(LogConfig::default(), batches.concat());
     overwrite(&fixture, 2 * size() + 7, &[4]);
-    assert!((log.repair(&(1..40), &batches[1], Likeness::CompactedAlike, NOW_MS)).unwrap());
+    assert!((log.repair(&(1..40), &batches[1], PatchSource::CompactedAlike, NOW_MS)).unwrap());
     assert_eq!(served(&log), (vec![0, 10, 40, 41], vec![]));
 }
 

@@ -53,10 +53,9 @@ fn a_follower_gets_past_a_hole_at_the_end_and_into_the_isr_without_a_write() {
 #[test]
 fn a_tail_is_intact_unless_it_is_empty_or_a_transaction_is_open_from_before_the_hole() {
     let hole = |fixture, lost| {
-        restarted_without(fixture, lost)
-            .partition
-            .log()
-            .hole_before_intact_tail()
+        let fixture = restarted_without(fixture, lost);
+        let defects = fixture.partition.log().defects();
+        defects.hole_before_intact_tail(fixture.log_end_offset())
     };
     assert_eq!(hole(Fixture::leading(1, &[B1]), 5), Some(5..10));
     assert_eq!(hole(Fixture::leading(1, &[B1]), 10), None);
@@ -78,7 +77,10 @@ fn a_damaged_segment_is_no_hole_since_it_can_be_repaired() {
     };
     let fixture = restarted_without(Fixture::leading(1, &[B1]), 0).restarted(damage);
     let log = fixture.partition.log();
-    assert_eq!(log.hole_before_intact_tail(), Some(0..5));
+    assert_eq!(
+        log.defects().hole_before_intact_tail(log.log_end_offset()),
+        Some(0..5)
+    );
     assert_eq!(log.damage_at(5).unwrap().map(|it| it.offsets), Some(5..10));
 }
 

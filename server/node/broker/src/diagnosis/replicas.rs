@@ -13,8 +13,9 @@ use highwater_network::{Author, RequestContext};
 use highwater_replication::cluster::topic_rules::TopicRules;
 use highwater_replication::cluster::{ClusterImage, PartitionImage, TopicImage};
 use highwater_replication::runtime::condition::{Condition, Obstacle};
+use highwater_replication::state::repair::Copies;
 use highwater_storage::disk::NOTICEABLE_SYNC;
-use highwater_storage::log::{Copies, DamagedBatches};
+use highwater_storage::log::Damage;
 use highwater_storage::{BrokerId, LogManager};
 
 use crate::node::Broker;
@@ -222,9 +223,7 @@ fn own_replica(condition: Condition, has_crashed: bool) -> OwnReplica {
         high_watermark: condition.high_watermark,
         is_witness: has_crashed && condition.is_synced,
         without_copy: match &condition.obstacle {
-            Some(Obstacle::Damaged(damage)) if damage.copies == Copies::None => {
-                Some(damage.offsets.clone())
-            }
+            Some(Obstacle::Damaged(damage, Copies::None)) => Some(damage.offsets.clone()),
             _ => None,
         },
         hindrance: condition.obstacle.map(hindrance),
@@ -250,12 +249,7 @@ fn hindrance(obstacle: Obstacle) -> Hindrance {
         Obstacle::AppendFails(error) => (HindranceKind::AppendFails, error),
         Obstacle::FetchRefused(error) => (HindranceKind::FetchRefused, error),
         Obstacle::FetchFails(error) => (HindranceKind::FetchFails, error),
-        Obstacle::Damaged(DamagedBatches {
-            offsets,
-            file,
-            copies,
-            ..
-        }) => {
+        Obstacle::Damaged(Damage { offsets, file, .. }, copies) => {
             let (first, last, file) = (offsets.start, offsets.end - 1, file.display());
             let detail = match copies {
                 Copies::None | Copies::Unknown => format!("offsets {first} to {last} in {file}"),

@@ -76,7 +76,7 @@ fn overwrite(log: &Arc<Log>, value: i64) {
         let mut builder = RecordBatchBuilder::new();
         builder.append(NOW_MS, Some(b"k"), Some(value.to_string().as_bytes()));
         append(log, &builder.build().unwrap()).unwrap();
-        log.owe_flush_below(log.log_end_offset());
+        log.syncs.owe_up_to(log.log_end_offset());
         flush_owed_together(std::slice::from_ref(log));
         log.flush_owed().unwrap();
     }

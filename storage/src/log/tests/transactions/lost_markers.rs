@@ -2,7 +2,7 @@
 
 use super::reading::{consume, put, roll};
 use super::*;
-use crate::log::Likeness;
+use crate::log::PatchSource;
 use crate::log::tests::compaction::{compacted, keyed, pass};
 use crate::segment::{LOG_FIRST, file_name};
 
@@ -72,7 +72,10 @@ fn a_transaction_whose_marker_is_lost_is_aborted_for_good() {
         for removed in ["nothing", "nothing", "index", ".snapshot", "index"] {
             remove_all(&fixture, removed);
             let log = fixture.open();
-            assert_eq!((log.first_hole(), log.lacks_records()), (Some(1..2), true));
+            assert_eq!(
+                (log.first_hole(), log.defects().lacks_records()),
+                (Some(1..2), true)
+            );
             assert_eq!(committed(&log), [2], "without {removed}");
             assert_eq!(committed_on_follower(&log), [2]);
             log.close().unwrap();
@@ -412,7 +415,7 @@ fn a_commit_that_a_start_has_skipped_is_not_undone_by_a_later_abort() {
         let is_mended = if is_given_up {
             log.give_up(&(1..2), NOW_MS)
         } else {
-            log.repair(&(1..2), &marker, Likeness::Uncompacted, NOW_MS)
+            log.repair(&(1..2), &marker, PatchSource::Uncompacted, NOW_MS)
         };
         assert!(is_mended.unwrap());
         assert_eq!(committed(&log), [0], "{restarts} {is_given_up}");

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use super::*;
 use crate::errors::ReadError;
-use crate::log::Likeness;
-use crate::log::undecided::MARKER_BYTES;
+use crate::log::PatchSource;
+use crate::log::defects::undecided::MARKER_BYTES;
 
 /// What becomes of the transaction index in the crash.
 #[derive(Clone, Copy, PartialEq)]
@@ -63,7 +63,7 @@ fn without_its_index_a_transaction_is_withheld_until_its_marker_is_repaired() {
             log.close().unwrap();
             log = fixture.open_with(true, 6);
         }
-        assert!((log.repair(&(3..4), &marker, Likeness::Uncompacted, NOW_MS)).unwrap());
+        assert!((log.repair(&(3..4), &marker, PatchSource::Uncompacted, NOW_MS)).unwrap());
         assert_eq!(aborted(&log, 0, 6), right);
         assert!(files(&fixture.dir(), "undecided").is_empty());
     }

@@ -17,9 +17,9 @@ use crate::record_batch::{BATCH_HEADER_BYTES, BatchHeader, verify_crc};
 use crate::segment::check::{SECTOR_BYTES, sizes_one_bit_away};
 use crate::segment::{LOG_LAST, Segment, file_name};
 
-/// Where the valid batches of a segment end, before its file does.
+/// The bytes of a segment's file that follow its last valid batch.
 #[derive(Debug)]
-pub(super) struct Damage {
+pub(super) struct TrailingBytes {
     pub(super) position: u32,
     /// The offset after the last valid batch.
     pub(super) offset: i64,
@@ -77,7 +77,7 @@ fn has_wrong_length(header: &BatchHeader, bytes: &[u8]) -> bool {
         .any(|batch| verify_crc(batch).is_ok())
 }
 
-impl Damage {
+impl TrailingBytes {
     /// Classifies the bytes of `segment` from this first invalid position on. Fails if they are messages of format 0
     /// or 1.
     pub(super) fn remainder(&self, segment: &Segment) -> Result<Remainder, StorageError> {

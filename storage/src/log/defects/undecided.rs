@@ -15,43 +15,42 @@
 use std::ops::Range;
 use std::path::Path;
 
-use super::Log;
-use super::aborts::find_aborted;
-use super::listing::{UNDECIDED, remove};
 use crate::checkpoint::{read_sealed, write_sealed};
-use crate::errors::{ReadError, StorageError};
+use crate::errors::StorageError;
+use crate::log::aborts::find_aborted;
+use crate::log::listing::{UNDECIDED, remove};
 use crate::producer_state::{CompletedTxn, ProducerStateManager};
 use crate::record_batch::BatchHeader;
-use crate::segment::check::{Flaw, Shape};
+use crate::segment::check::{DamagedBytes, Shape};
 use crate::segment::list::SegmentList;
 
 /// The size of a batch with a transaction marker.
-pub(super) const MARKER_BYTES: usize = 78;
+pub(in crate::log) const MARKER_BYTES: usize = 78;
 
 /// Bytes that a replay could not read.
 #[derive(Debug)]
-pub(super) struct Skipped {
-    pub(super) offsets: Range<i64>,
-    /// Otherwise the file was cut short, which leaves a [hole](super::holes).
+pub(in crate::log) struct Skipped {
+    pub(in crate::log) offsets: Range<i64>,
+    /// Otherwise the file was cut short, which leaves a [hole](crate::log::holes).
     is_damage: bool,
     /// The transactions whose markers may be there.
-    pub(super) open: Vec<OpenTxn>,
+    pub(in crate::log) open: Vec<OpenTxn>,
     /// So many of the offsets are not known to have had records of those transactions.
     unexplained: i64,
 }
 
 /// A transaction that is open where damage begins.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct OpenTxn {
-    pub(super) producer_id: i64,
-    pub(super) first_offset: i64,
-    pub(super) end: TxnEnd,
+pub(in crate::log) struct OpenTxn {
+    pub(in crate::log) producer_id: i64,
+    pub(in crate::log) first_offset: i64,
+    pub(in crate::log) end: TxnEnd,
     /// The producer's epoch and last sequence before the damage, until its next batch is replayed.
     last: Option<(i16, i32)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum TxnEnd {
+pub(in crate::log) enum TxnEnd {
     /// The transaction index has its abort in the damage.
     AbortedInside,
     /// The producer's first marker behind the damage.
@@ -63,15 +62,15 @@ pub(super) enum TxnEnd {
 }
 
 impl Skipped {
-    /// Notes that the replay into `producers` passes `flaw`, and ends the transactions that the index shows to be
+    /// Notes that the replay into `producers` passes the `damaged` bytes, and ends the transactions that the index shows to be
     /// aborted there.
-    pub(super) fn at(
-        flaw: &Flaw,
+    pub(in crate::log) fn at(
+        damaged: &DamagedBytes,
         producers: &mut ProducerStateManager,
         segments: &SegmentList,
     ) -> Result<Self, StorageError> {
-        let (offsets, is_damage) = (flaw.offsets.clone(), flaw.hides_records());
-        let is_data = flaw.shape == Shape::OneBatch && flaw.positions.len() != MARKER_BYTES;
+        let (offsets, is_damage) = (damaged.offsets.clone(), damaged.hides_records());
+        let is_data = damaged.shape == Shape::OneBatch && damaged.positions.len() != MARKER_BYTES;
         let mut open = Vec::new();
         if is_damage && !is_data {
             let aborted = match find_aborted(segments, offsets.clone(), usize::MAX) {
@@ -96,7 +95,7 @@ impl Skipped {
                 }));
             }
             // A single marker ends a single transaction.
-            if flaw.shape == Shape::OneBatch
+            if damaged.shape == Shape::OneBatch
                 && aborted.iter().any(|it| offsets.contains(&it.last_offset))
             {
                 open.retain(|it| it.end == TxnEnd::AbortedInside);
@@ -114,7 +113,7 @@ impl Skipped {
     }
 
     /// Takes note of a batch behind the damage. If the sequences that are missing fill all its offsets, it had no marker.
-    pub(super) fn on_batch(&mut self, header: &BatchHeader) {
+    pub(in crate::log) fn on_batch(&mut self, header: &BatchHeader) {
         let txn = (self.open.iter_mut()).find(|it| it.producer_id == header.producer_id);
         if let Some((epoch, sequence)) = txn.and_then(|txn| txn.last.take())
             && !header.is_control()
@@ -129,7 +128,7 @@ impl Skipped {
     }
 
     /// Takes note of a transaction that ends behind the damage.
-    pub(super) fn on_completed(&mut self, txn: &CompletedTxn) {
+    pub(in crate::log) fn on_completed(&mut self, txn: &CompletedTxn) {
         let is_it =
             |it: &&mut OpenTxn| it.producer_id == txn.producer_id && it.end == TxnEnd::NotSeen;
         if let Some(open) = self.open.iter_mut().find(is_it) {
@@ -141,7 +140,7 @@ impl Skipped {
     }
 
     /// The producers whose transaction may have been aborted in the damage, and does not count as aborted yet.
-    pub(super) fn maybe_aborted(&self) -> impl Iterator<Item = i64> {
+    pub(in crate::log) fn maybe_aborted(&self) -> impl Iterator<Item = i64> {
         let open = self.open.iter().filter(|txn| match txn.end {
             TxnEnd::AbortedInside => false,
             TxnEnd::NextMarker { is_aborted, .. } => !is_aborted,
@@ -169,16 +168,16 @@ impl Skipped {
 
 /// What the file says.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct ReplayDue {
+pub(in crate::log) struct ReplayDue {
     /// The first damaged offset.
-    pub(super) offset: i64,
+    pub(in crate::log) offset: i64,
     /// The transaction indexes have every abort below this offset, with the right first offset.
-    pub(super) aborts_known_below: i64,
+    pub(in crate::log) aborts_known_below: i64,
 }
 
 impl ReplayDue {
     /// Reads the file in `dir`. If it is damaged, nothing is known.
-    pub(super) fn read(dir: &Path) -> Result<Self, StorageError> {
+    pub(in crate::log) fn read(dir: &Path) -> Result<Self, StorageError> {
         let parse = |line: &str| {
             let (offset, aborts_known_below) = line.split_once(' ')?;
             Some(Self {
@@ -192,14 +191,14 @@ impl ReplayDue {
 
 /// What the last replay of a log has left open.
 #[derive(Debug)]
-pub(super) struct Undecided {
-    pub(super) due: ReplayDue,
+pub(in crate::log) struct Undecided {
+    pub(in crate::log) due: ReplayDue,
     ranges: Vec<Range<i64>>,
 }
 
 impl Undecided {
     /// `None` if a replay has `skipped` no damage.
-    pub(super) fn after(skipped: &[Skipped], aborts_known_below: i64) -> Option<Self> {
+    pub(in crate::log) fn after(skipped: &[Skipped], aborts_known_below: i64) -> Option<Self> {
         let damage = || skipped.iter().filter(|it| it.is_damage);
         Some(Self {
             due: ReplayDue {
@@ -210,54 +209,20 @@ impl Undecided {
         })
     }
 
+    /// The first of the undecided ranges that end behind `offset`.
+    pub(in crate::log) fn next_from(&self, offset: i64) -> Option<&Range<i64>> {
+        let later = self.ranges.iter().filter(|it| it.end > offset);
+        later.min_by_key(|it| it.start)
+    }
+
     /// Durably writes the file into `dir`. That must come before any index that is built around the damage.
-    pub(super) fn write(&self, dir: &Path) -> Result<(), StorageError> {
+    pub(in crate::log) fn write(&self, dir: &Path) -> Result<(), StorageError> {
         let text = format!("{} {}", self.due.offset, self.due.aborts_known_below);
         write_sealed(dir, UNDECIDED, &text)
     }
 
     /// Removes the file from `dir`. If a power cut brings it back, it only costs a replay.
-    pub(super) fn remove(dir: &Path) -> Result<(), StorageError> {
+    pub(in crate::log) fn remove(dir: &Path) -> Result<(), StorageError> {
         remove(&dir.join(UNDECIDED))
-    }
-}
-
-impl Log {
-    /// How far a reader of committed records may get from `offset`, before damage may hide the end of a transaction.
-    /// `i64::MAX` in a sound log.
-    ///
-    /// # Errors
-    /// [`ReadError::CorruptMessage`] if it may not read `offset` itself.
-    pub fn decided_until(&self, offset: i64) -> Result<i64, ReadError> {
-        let undecided = self.undecided.load();
-        let ranges = undecided.iter().flat_map(|it| &it.ranges);
-        match ranges
-            .filter(|it| it.end > offset)
-            .min_by_key(|it| it.start)
-        {
-            Some(range) if range.start <= offset => {
-                let mut damage = self.damage().into_iter();
-                let cause = damage.find(|it| it.offsets.end > offset);
-                Err(ReadError::CorruptMessage(format!(
-                    "the outcome of the transactions at offset {offset} is not known: {}",
-                    cause.map_or("a repair is under way".to_owned(), |it| it.to_string())
-                )))
-            }
-            range => Ok(range.map_or(i64::MAX, |it| it.start)),
-        }
-    }
-
-    /// Fails unless all `offsets` are [decided](Self::decided_until).
-    pub(super) fn check_decided(&self, offsets: Range<i64>) -> Result<(), ReadError> {
-        match self.decided_until(offsets.start)? {
-            until if until < offsets.end => self.decided_until(until).map(drop),
-            _ => Ok(()),
-        }
-    }
-
-    /// Whether the transaction indexes have every abort among `offsets`.
-    pub(super) fn knows_aborts_in(&self, offsets: &Range<i64>) -> bool {
-        let undecided = self.undecided.load();
-        (undecided.as_ref()).is_none_or(|it| offsets.end <= it.due.aborts_known_below)
     }
 }

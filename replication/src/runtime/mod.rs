@@ -52,6 +52,7 @@ pub mod follower_disks;
 mod journal_rounds;
 pub mod leader_endpoint;
 pub mod log_names;
+mod log_summary;
 pub mod low_watermark_wait;
 pub mod metrics;
 pub mod offset_watch;

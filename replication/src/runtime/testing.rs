@@ -18,11 +18,13 @@ use super::leader_endpoint::{FetchPartition, FetchRequest};
 use super::partition::{
     AppendOptions, Appended, FetcherChange, FollowerRead, Leadership, Partition,
 };
+use super::partition::{FollowError, FollowerAppend, Outcome};
 use super::read::{PartitionRead, PartitionReadRequest, ReadIsolation};
 use crate::cluster::ClusterImage;
 use crate::cluster::records::RegisterBrokerRecord;
 use crate::runtime::error::PartitionError;
 use crate::state::commit::Acks;
+use crate::state::follower::{FetchPosition, LeaderAnswer};
 use crate::state::isr::IsrProposal;
 use crate::state::replica_progress::FollowerFetch;
 
@@ -319,4 +321,26 @@ pub(super) fn answer_with(
         flush_offset: None,
         covers_acks_all: false,
     }
+}
+
+/// Has `partition` append the `answer` to its fetch at `sent`.
+pub(super) fn copy_to(
+    partition: &Partition,
+    sent: FetchPosition,
+    answer: FetchedRecords,
+) -> Result<FollowerAppend, FollowError> {
+    match partition.follow(sent, &Ok(answer).into(), Some(&[]), |_, _| false)? {
+        Outcome::Appended(appended) => Ok(appended),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Has `partition`, which follows in `leader_epoch`, act on an `answer` without records.
+pub(super) fn tell(
+    partition: &Partition,
+    leader_epoch: LeaderEpoch,
+    answer: LeaderAnswer,
+) -> Result<Outcome, FollowError> {
+    let sent = partition.start_following(leader_epoch)?.position();
+    partition.follow(sent, &answer.into(), None, |_, _| false)
 }

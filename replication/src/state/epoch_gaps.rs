@@ -17,8 +17,8 @@
 use std::ops::RangeInclusive;
 
 use highwater_storage::LeaderEpoch;
-use highwater_storage::record_batch::Batches;
 
+use super::batches::{BatchSpan, FetchedBatches};
 use super::follower::FetchPosition;
 use super::truncation::EpochEnd;
 
@@ -28,7 +28,7 @@ const MAX_QUESTIONS: usize = 32;
 
 /// An epoch that begins at an unknown offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct EpochGap {
+pub struct EpochGap {
     epoch: LeaderEpoch,
     /// The offsets at which the epoch may begin.
     offsets: RangeInclusive<i64>,
@@ -38,23 +38,21 @@ pub(crate) struct EpochGap {
 
 /// Finds the offset gaps in fetched `records` across which the leader epoch changes, in ascending
 /// order. `sent` is the position of the fetch.
-pub(crate) fn epoch_gaps(sent: FetchPosition, records: &[u8]) -> Vec<EpochGap> {
+pub(crate) fn epoch_gaps(sent: FetchPosition, records: &impl FetchedBatches) -> Vec<EpochGap> {
     let (mut previous, mut next_offset) = (sent.last_fetched_epoch, sent.fetch_offset);
     let mut gaps = Vec::new();
-    // The append reports a batch that cannot be read.
-    for (batch, _) in Batches::new(records).map_while(Result::ok) {
-        let epoch = LeaderEpoch(batch.partition_leader_epoch);
+    for BatchSpan { offsets, epoch } in records.spans() {
         if previous == Some(sent.leader_epoch) || epoch > sent.leader_epoch {
             break;
         }
-        if batch.base_offset > next_offset && epoch.0 >= 0 && Some(epoch) > previous {
+        if offsets.start > next_offset && epoch.0 >= 0 && Some(epoch) > previous {
             gaps.push(EpochGap {
                 epoch,
-                offsets: next_offset..=batch.base_offset,
+                offsets: next_offset..=offsets.start,
                 previous,
             });
         }
-        (previous, next_offset) = (Some(epoch), batch.next_offset());
+        (previous, next_offset) = (Some(epoch), offsets.end);
     }
     gaps
 }
@@ -130,7 +128,7 @@ mod tests {
             builder.append(0, None, None);
             builder.build().expect("a batch")
         }));
-        let (mut gaps, mut starts, mut rounds) = (epoch_gaps(sent, &records), Vec::new(), 0);
+        let (mut gaps, mut starts, mut rounds) = (epoch_gaps(sent, &&records[..]), Vec::new(), 0);
         while let Some(gap) = gaps.pop() {
             rounds += 1;
             let answers = Vec::from_iter(gap.questions().map(|epoch| {

@@ -1,8 +1,13 @@
-//! A stand-in for a log, for tests of rules that need only its epochs and offsets.
+//! Stand-ins for a log, for tests of the rules.
+
+use std::ops::Range;
+use std::sync::Arc;
 
 use highwater_storage::LeaderEpoch;
+use highwater_storage::log::{Defects, Hole, OutdatedLog};
 
 use super::leadership::LogOffsets;
+use super::log_summary::LogSummary;
 use super::truncation::FollowerLog;
 
 /// A log that begins at 0: where each epoch begins, its high watermark, and its end.
@@ -28,5 +33,89 @@ impl FollowerLog for Epochs {
         let later = self.0.iter().position(|(known, _)| *known > epoch.0)?;
         let previous = later.checked_sub(1).map(|at| LeaderEpoch(self.0[at].0));
         Some((previous.unwrap_or(epoch), self.0[later].1))
+    }
+}
+
+impl LogSummary for Epochs {
+    fn epoch_for_offset(&self, offset: i64) -> Option<LeaderEpoch> {
+        let entry = self.0.iter().rfind(|(_, start)| *start <= offset);
+        entry.map(|(epoch, _)| LeaderEpoch(*epoch))
+    }
+}
+
+/// A log that may lack something.
+pub(super) struct Lacking {
+    pub(super) epochs: Epochs,
+    pub(super) defects: Defects,
+    pub(super) clean_below: i64,
+    pub(super) outdated: Option<Arc<OutdatedLog>>,
+}
+
+impl Lacking {
+    /// A sound log: epoch 2 from offset 0, and epoch 4 from 10 to 19. Its high watermark is 12.
+    pub(super) fn nothing() -> Self {
+        Self {
+            epochs: Epochs(vec![(2, 0), (4, 10)], 12, 20),
+            defects: Defects::default(),
+            clean_below: 0,
+            outdated: None,
+        }
+    }
+
+    pub(super) fn hole(offsets: Range<i64>) -> Self {
+        let mut log = Self::nothing();
+        log.defects.holes.push(Hole {
+            offsets,
+            is_empty: true,
+            ..Hole::default()
+        });
+        log
+    }
+
+    /// An unfinished copy, beside an outdated log of epoch 3 that ends at `end_offset`.
+    pub(super) fn copying(end_offset: i64) -> Self {
+        let mut old = OutdatedLog::default();
+        (old.end_offset, old.needed_below) = (end_offset, end_offset);
+        old.epochs.push((LeaderEpoch(3), 0));
+        Self {
+            outdated: Some(Arc::new(old)),
+            ..Self::nothing()
+        }
+    }
+}
+
+impl FollowerLog for Lacking {
+    fn offsets(&self) -> LogOffsets {
+        self.epochs.offsets()
+    }
+
+    fn latest_epoch(&self) -> Option<LeaderEpoch> {
+        self.epochs.latest_epoch()
+    }
+
+    fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, i64)> {
+        self.epochs.end_offset_for_epoch(epoch)
+    }
+}
+
+impl LogSummary for Lacking {
+    fn epoch_for_offset(&self, offset: i64) -> Option<LeaderEpoch> {
+        self.epochs.epoch_for_offset(offset)
+    }
+
+    fn size_in_bytes(&self) -> u64 {
+        100
+    }
+
+    fn defects(&self) -> Defects {
+        self.defects.clone()
+    }
+
+    fn clean_below(&self) -> i64 {
+        self.clean_below
+    }
+
+    fn outdated_log(&self) -> Option<Arc<OutdatedLog>> {
+        self.outdated.clone()
     }
 }

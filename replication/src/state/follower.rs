@@ -1,8 +1,7 @@
-//! The state machine of a follower: where it fetches next, and what it does with each answer of the
-//! leader.
+//! The state machine of a follower: where it fetches next, and which answers of the leader count.
 //!
-//! [`FollowerState`] does no I/O. It turns an answer into a [`FollowerStep`]. The caller carries
-//! the step out on the log, and reports the result with another `on_*` method.
+//! [`next_step`](super::following::next_step) turns an answer that [`FollowerState`] expects into a
+//! step. The caller carries the step out on the log, and reports the result with an `on_*` method.
 //!
 //! # Invariants
 //!
@@ -25,8 +24,11 @@
 
 use highwater_storage::LeaderEpoch;
 
+use super::holes::UpToHole;
 use super::leadership::LogOffsets;
-use super::truncation::{EpochEnd, FollowerLog, Truncation, truncation};
+use super::log_summary::LogSummary;
+use super::removals::LeaderRemovals;
+use super::truncation::{EpochEnd, FollowerLog};
 
 /// The position from which a follower fetches, as its Fetch request states it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,71 +72,26 @@ pub enum LeaderError {
 
 /// A leader's answer for one partition, without the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FetchAnswer {
+pub enum LeaderAnswer {
     /// Records, maybe none, that follow the position.
-    Records {
-        /// The leader's high watermark.
-        high_watermark: i64,
-        /// The leader's log start offset.
-        log_start_offset: i64,
-    },
+    Records(LeaderOffsets),
     /// The follower's log is not a prefix of the leader's.
     Diverging(EpochEnd),
+    /// The answers to the [questions](super::steps::Question) of the same names.
+    LogEnd(i64),
+    LogStart(i64),
+    EpochEnd(Option<EpochEnd>),
     /// The leader refuses.
     Error(LeaderError),
 }
 
-/// What a follower does with the leader's answer to a fetch.
+/// What a leader says of its log with its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[must_use = "steps are to be carried out"]
-pub enum FollowerStep {
-    /// Ignore the answer: the follower is no longer at the position that it answers.
-    Drop,
-    /// Append the records up to this leader epoch, then take over high watermark and log start;
-    /// then [`on_appended`](FollowerState::on_appended).
-    Append {
-        /// Batches of later epochs, and all that follow them, are left out (KAFKA-18723).
-        up_to_epoch: LeaderEpoch,
-        /// See [`follower_high_watermark`].
-        high_watermark: i64,
-        /// See [`follower_log_start_offset`].
-        log_start_offset: i64,
-    },
-    /// Truncate the log; then [`on_log_changed`](FollowerState::on_log_changed). Nothing else of
-    /// the answer may be used (KAFKA-14704).
-    Truncate(Truncation),
-    /// Ask the leader for its log end, then
-    /// [`on_leader_log_end_offset`](FollowerState::on_leader_log_end_offset).
-    FindOffset,
-    /// Fetch again after a while.
-    BackOff,
-    /// Fetch no more until the metadata brings a new leader epoch.
-    Fail,
-}
-
-/// What to do when the leader has told its log end offset after OFFSET_OUT_OF_RANGE.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[must_use = "steps are to be carried out"]
-pub enum LogEndStep {
-    /// The leader's log is shorter: truncate to this offset, its end.
-    TruncateTo(i64),
-    /// Ask for the leader's log start, then
-    /// [`on_leader_log_start_offset`](FollowerState::on_leader_log_start_offset).
-    FindLogStart,
-}
-
-/// What to do when the leader has told its log start offset after OFFSET_OUT_OF_RANGE.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[must_use = "steps are to be carried out"]
-pub enum LogStartStep {
-    /// The leader has deleted the records that follow the local log: drop the whole log and begin
-    /// at this offset.
-    RestartAt(i64),
-    /// The fetch offset is in the leader's log by now: ask the leader where this epoch, that of the
-    /// last local record, ends, and truncate as [`truncation`] says.
-    FindEpochEnd(LeaderEpoch),
-    /// The offset is in the leader's log now, and our log names no epochs: fetch again.
-    FetchAgain,
+pub struct LeaderOffsets {
+    pub high_watermark: i64,
+    pub log_start_offset: i64,
+    /// `None` if the log was never compacted and lacks nothing, and from Apache Kafka.
+    pub removals: Option<LeaderRemovals>,
 }
 
 /// Whether a follower may fetch.
@@ -155,15 +112,16 @@ pub struct FollowerState {
 }
 
 impl FollowerState {
-    /// Begins to follow in `leader_epoch`, from the end of `log`.
+    /// Begins to follow in `leader_epoch`, from the end of `log` or its first hole.
     ///
     /// The second value is an offset to which the caller must truncate first. It is set only for a
     /// log without leader epochs: such a log cannot be compared with the leader's, so only the part
     /// below its high watermark can be trusted.
     pub fn on_become_follower(
         leader_epoch: LeaderEpoch,
-        log: &impl FollowerLog,
+        log: &impl LogSummary,
     ) -> (Self, Option<i64>) {
+        let log = UpToHole::new(log, &log.defects());
         let last_fetched_epoch = log.latest_epoch();
         let LogOffsets {
             high_watermark,
@@ -228,78 +186,13 @@ impl FollowerState {
         self.lag
     }
 
-    /// Decides what to do with the leader's answer to the fetch that was sent at `sent`.
+    /// Whether an answer to the fetch that was sent at `sent` counts.
     ///
     /// An answer to any other position than the current one is dropped, even if only the last epoch
     /// differs: then the log was truncated and has grown back to the same offset.
-    pub fn on_fetch_answer(
-        &self,
-        sent: FetchPosition,
-        answer: FetchAnswer,
-        log: &impl FollowerLog,
-        now_ms: i64,
-    ) -> FollowerStep {
-        if sent != self.position || !self.is_ready(now_ms) {
-            return FollowerStep::Drop;
-        }
-        match answer {
-            FetchAnswer::Records {
-                high_watermark,
-                log_start_offset,
-            } => FollowerStep::Append {
-                up_to_epoch: sent.leader_epoch,
-                high_watermark,
-                log_start_offset,
-            },
-            FetchAnswer::Diverging(end) => FollowerStep::Truncate(truncation(Some(end), log)),
-            FetchAnswer::Error(error) => self.on_error(error),
-        }
-    }
-
-    /// Decides what to do after the leader has answered a fetch or an offset look-up with `error`:
-    /// look for a valid offset after OFFSET_OUT_OF_RANGE, stop until new metadata after
-    /// FENCED_LEADER_EPOCH, and otherwise back off and retry.
-    pub fn on_error(&self, error: LeaderError) -> FollowerStep {
-        match error {
-            LeaderError::OffsetOutOfRange => FollowerStep::FindOffset,
-            // There is a newer leader epoch, and the metadata will bring it to this broker.
-            LeaderError::FencedLeaderEpoch => FollowerStep::Fail,
-            LeaderError::UnknownLeaderEpoch
-            | LeaderError::NotLeaderOrFollower
-            | LeaderError::UnknownTopicOrPartition
-            | LeaderError::UnknownTopicId
-            | LeaderError::InconsistentTopicId
-            | LeaderError::Other(_) => FollowerStep::BackOff,
-        }
-    }
-
-    /// The first step of recovering from OFFSET_OUT_OF_RANGE: truncate if the leader's log is
-    /// shorter than `log`, otherwise ask where the leader's log starts.
-    pub fn on_leader_log_end_offset(
-        &self,
-        leader_log_end_offset: i64,
-        log: &impl FollowerLog,
-    ) -> LogEndStep {
-        if leader_log_end_offset < log.offsets().log_end_offset {
-            LogEndStep::TruncateTo(leader_log_end_offset)
-        } else {
-            LogEndStep::FindLogStart
-        }
-    }
-
-    /// The second step of recovering from OFFSET_OUT_OF_RANGE, once the leader's log is known not
-    /// to be shorter: start afresh if the leader's log starts beyond the end of `log`, otherwise
-    /// check for divergence.
-    pub fn on_leader_log_start_offset(
-        &self,
-        leader_log_start_offset: i64,
-        log: &impl FollowerLog,
-    ) -> LogStartStep {
-        if leader_log_start_offset > log.offsets().log_end_offset {
-            return LogStartStep::RestartAt(leader_log_start_offset);
-        }
-        log.latest_epoch()
-            .map_or(LogStartStep::FetchAgain, LogStartStep::FindEpochEnd)
+    #[must_use]
+    pub fn expects(&self, sent: FetchPosition, now_ms: i64) -> bool {
+        sent == self.position && self.is_ready(now_ms)
     }
 
     /// Moves the fetch position behind an append, which may have been empty. `last_epoch` is that
@@ -320,7 +213,8 @@ impl FollowerState {
 
     /// Resets the fetch position to the end of `log`, after the log was truncated, started afresh,
     /// or left in an unknown state by an error.
-    pub fn on_log_changed(&mut self, log: &impl FollowerLog) {
+    pub fn on_log_changed(&mut self, log: &impl LogSummary) {
+        let log = UpToHole::new(log, &log.defects());
         self.position.fetch_offset = log.offsets().log_end_offset;
         self.position.last_fetched_epoch = log.latest_epoch();
         if !self.is_failed() {
@@ -371,21 +265,6 @@ pub fn follower_log_start_offset(leader_log_start_offset: i64, log: LogOffsets) 
     (leader_log_start_offset > log.log_start_offset
         && leader_log_start_offset <= log.high_watermark)
         .then_some(leader_log_start_offset)
-}
-
-/// Whether a follower's log ends in uncommitted records of an earlier epoch, at offsets that the
-/// leader has already deleted. The leader has forgotten the epochs of those offsets too, so it
-/// cannot detect a divergence there, and the follower has to drop its log.
-#[must_use]
-pub fn has_unverifiable_tail(
-    leader_epoch: LeaderEpoch,
-    leader_log_start_offset: i64,
-    log: &impl FollowerLog,
-) -> bool {
-    let offsets = log.offsets();
-    leader_log_start_offset >= offsets.log_end_offset
-        && offsets.high_watermark < offsets.log_end_offset
-        && log.latest_epoch() != Some(leader_epoch)
 }
 
 #[cfg(test)]

@@ -10,6 +10,8 @@
 use highwater_storage::BrokerId;
 use highwater_storage::log::{CopySource, Removals};
 
+use super::steps::{CopyCause, LogChange};
+
 /// A follower that makes no progress is waited for about so many times `replica.lag.time.max.ms`.
 const LAGS_OF_PATIENCE: i64 = 10;
 
@@ -87,6 +89,20 @@ impl LeaderRemovals {
     pub(crate) fn compacted_below(&self) -> i64 {
         self.below.max(self.clean_below)
     }
+
+    /// Whether the leader is in the middle of a removal, for which a follower whose log ends at `end_offset` waits.
+    pub(crate) fn is_changing_beyond(&self, end_offset: i64) -> bool {
+        end_offset < self.below && self.version == Removals::NO_VERSION
+    }
+
+    /// A whole copy of this leader's log, which starts at `start_offset`.
+    pub(crate) fn copy_anew(&self, cause: CopyCause, start_offset: i64) -> LogChange {
+        LogChange::CopyAnew {
+            cause,
+            start_offset,
+            needed_below: self.compacted_below(),
+        }
+    }
 }
 
 /// A follower's log, as the rules need it.
@@ -99,32 +115,15 @@ pub(crate) struct OwnLog {
     pub(crate) removals: Removals,
 }
 
-/// What a follower has to do before it takes records from its leader. It fetches them again afterwards.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RemovalStep {
-    /// Nothing but wait: the leader is in the middle of a removal, or the outdated log cannot be spared yet.
-    Wait,
-    /// Store that the log is about to lack what the leader lacks.
-    Note {
-        below: i64,
-        source: Option<CopySource>,
-    },
-    /// Truncate to this offset, where a transaction begins whose marker may be gone.
-    StepBack(i64),
-    /// The log may have records whose tombstones or markers are gone.
-    CopyAnew,
-    /// Copy the log anew if it has a stand-in marker at this offset, where the leader has the real batch again.
-    CheckRestored(i64),
-    /// Copy the log anew, since it has damage that the leader's batches do not fit.
-    ReplaceDamaged,
-}
-
-/// Decides whether the `leader`'s records continue a follower's log; `None` if they can be appended at once.
-pub(crate) fn removal_step(own: OwnLog, leader: LeaderRemovals) -> Option<RemovalStep> {
+/// What a follower has to do before it takes records from its `leader`, whose log starts at `leader_start_offset` and
+/// is not [changing](LeaderRemovals::is_changing_beyond). `None` if they continue its log.
+pub(crate) fn removal_change(
+    own: OwnLog,
+    leader: LeaderRemovals,
+    leader_start_offset: i64,
+) -> Option<LogChange> {
     let is_behind = own.end_offset < leader.below;
-    if is_behind && leader.version == Removals::NO_VERSION {
-        return Some(RemovalStep::Wait);
-    }
+    let anew = || leader.copy_anew(CopyCause::MissedRemovals(leader.below), leader_start_offset);
     let is_empty = own.start_offset >= own.end_offset && own.first_undecided_offset.is_none();
     let earlier = own.removals.source;
     let same =
@@ -136,11 +135,11 @@ pub(crate) fn removal_step(own: OwnLog, leader: LeaderRemovals) -> Option<Remova
     };
     if is_behind && same.is_none() {
         match own.first_undecided_offset {
-            _ if own_clean_below < leader.below => return Some(RemovalStep::CopyAnew),
+            _ if own_clean_below < leader.below => return Some(anew()),
             Some(offset) if offset > own.start_offset => {
-                return Some(RemovalStep::StepBack(offset));
+                return Some(LogChange::StepBack(offset));
             }
-            Some(_) => return Some(RemovalStep::CopyAnew),
+            Some(_) => return Some(anew()),
             None => {}
         }
     }
@@ -158,7 +157,7 @@ pub(crate) fn removal_step(own: OwnLog, leader: LeaderRemovals) -> Option<Remova
         own.removals.below.min(own.end_offset)
     };
     ((below, source) != (own.removals.below, earlier))
-        .then_some(RemovalStep::Note { below, source })
+        .then_some(LogChange::NoteRemovals { below, source })
 }
 
 /// A new copy of a log, beside which the outdated log is kept, and the leader's answer that continues it.
@@ -176,32 +175,21 @@ pub(crate) struct NewCopy {
     pub(crate) is_short_of_space: bool,
 }
 
-/// What a follower has to do with its outdated log before it appends an answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OutdatedStep {
-    /// Store that the copy replaces it on reaching this offset.
-    KeepUntil(i64),
-    /// The leader may lack some of its records, as after an unclean election.
-    SetAside,
-    /// The copy has replaced it, or is about to need its space.
-    Delete,
-}
-
 /// Keeps the outdated log until the `copy` is a whole table and no older than it. That is at the latest when the copy
 /// has all that is committed, or a member of the ISR would restore the outdated log when it is elected.
-pub(crate) fn outdated_step(copy: NewCopy) -> Option<OutdatedStep> {
+pub(crate) fn outdated_change(copy: NewCopy) -> Option<LogChange> {
     if copy.committed < copy.outdated_end_offset {
-        return Some(OutdatedStep::SetAside);
+        return Some(LogChange::SetAsideOutdatedLog);
     }
     if copy.is_short_of_space {
-        return Some(OutdatedStep::Delete);
+        return Some(LogChange::DeleteOutdatedLog);
     }
     let whole_from = copy.whole_from.unwrap_or(copy.committed);
     let needed_below = whole_from.clamp(copy.outdated_end_offset, copy.committed);
     // Each change is synced, so the offset rises only when the copy is about to reach it.
     let is_too_near = copy.needed_below < needed_below && copy.needed_below <= copy.next_end_offset;
     (is_too_near || needed_below < copy.needed_below)
-        .then_some(OutdatedStep::KeepUntil(needed_below))
+        .then_some(LogChange::KeepOutdatedLogUntil(needed_below))
 }
 
 /// A follower outside the ISR, as its leader sees it. Members need no wait: they have all that is committed.

@@ -9,11 +9,12 @@ use highwater_replication::state::follower::FollowerState;
 use highwater_replication::state::isr::IsrProposal;
 use highwater_replication::state::leader::LeaderConfig;
 use highwater_replication::state::replica::ReplicaState;
+use highwater_replication::state::steps::Question;
 use highwater_storage::{BrokerEpoch, BrokerId, LeaderEpoch};
 use uuid::Uuid;
 
 use super::log::ReplicaLog;
-use super::message::{Channel, LogEnd};
+use super::message::Channel;
 use super::syncing::Syncing;
 
 /// A machine with a broker on it.
@@ -48,17 +49,6 @@ pub(crate) enum Disk {
     /// It counts as full and takes nothing from producers, but a follower can still append.
     Short,
     Full,
-}
-
-/// What a follower asks its leader next.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Question {
-    /// Fetch.
-    Records,
-    /// ListOffsets, after OFFSET_OUT_OF_RANGE.
-    LogEnd(LogEnd),
-    /// OffsetForLeaderEpoch, after that.
-    EpochEnd(LeaderEpoch),
 }
 
 /// A produce that waits for the high watermark.
@@ -99,7 +89,7 @@ pub(crate) struct Run {
     pub(crate) answered_ms: Option<i64>,
     /// Whether an answer is awaited on it.
     pub(crate) awaits_leader: bool,
-    pub(crate) question: Question,
+    pub(crate) question: Option<Question>,
     /// Whether its last append as a follower has failed.
     pub(crate) is_blocked: bool,
     /// The proposal that is to be sent, or was and has no answer.
@@ -135,7 +125,7 @@ impl Run {
             fetch_connection: None,
             answered_ms: None,
             awaits_leader: false,
-            question: Question::Records,
+            question: None,
             is_blocked: false,
             proposal: None,
             alter: None,

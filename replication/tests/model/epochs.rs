@@ -39,6 +39,12 @@ impl Epochs {
         }
     }
 
+    /// The epoch in which `offset` lies.
+    pub(crate) fn at(&self, offset: i64) -> Option<LeaderEpoch> {
+        let entry = self.entries.iter().rfind(|entry| entry.1 <= offset);
+        entry.map(|entry| entry.0)
+    }
+
     /// The newest epoch.
     pub(crate) fn latest(&self) -> Option<LeaderEpoch> {
         self.entries.last().map(|entry| entry.0)

@@ -1,18 +1,50 @@
-//! A broker that follows: it asks the product's `FollowerState` and carries out what that decides.
+//! A broker that follows: it asks the product's `next_step`, and carries out what that decides.
 
+use highwater_replication::state::batches::BatchSpan;
 use highwater_replication::state::follower::{
-    FetchAnswer, FetchPosition, FollowerState, FollowerStep, LeaderError, LogEndStep, LogStartStep,
-    follower_high_watermark, follower_log_start_offset, has_unverifiable_tail,
+    FollowerState, LeaderAnswer, LeaderError, follower_high_watermark, follower_log_start_offset,
 };
+use highwater_replication::state::following::{Replica, next_step};
 use highwater_replication::state::replica_progress::{FollowerFetch, UNSPECIFIED_BROKER_EPOCH};
-use highwater_replication::state::truncation::{EpochEnd, FollowerLog, truncation};
+use highwater_replication::state::steps::{Append, FollowerStep, LogChange, Question};
+use highwater_replication::state::truncation::FollowerLog;
 use highwater_storage::LeaderEpoch;
+use highwater_storage::log::Damage;
 
 use super::around::Around;
-use super::broker::{Broker, Disk, Question};
+use super::broker::{Broker, Disk};
 use super::log::Record;
 use super::message::{Body, Channel, LogEnd, Node, Purpose};
 use super::rules::Rule;
+
+/// The rules ask it only about a whole copy, for which no log of the model gives a reason.
+struct NeverCopiesAnew;
+
+impl Replica for NeverCopiesAnew {
+    fn is_in_isr(&self) -> bool {
+        unreachable!()
+    }
+
+    fn is_eligible(&self) -> bool {
+        unreachable!()
+    }
+
+    fn can_be_spared(&self) -> bool {
+        unreachable!()
+    }
+
+    fn is_short_of_space(&self, _: u64) -> bool {
+        unreachable!()
+    }
+
+    fn needs_whole_log(&self, _: &Damage) -> bool {
+        unreachable!()
+    }
+
+    fn has_checked_restored(&self, _: i64) -> bool {
+        unreachable!()
+    }
+}
 
 impl Broker {
     /// Begins to follow in a leader epoch.
@@ -29,7 +61,7 @@ impl Broker {
         let Some(run) = &mut self.run else { return };
         run.follower = Some(follower);
         run.is_blocked = false;
-        run.question = Question::Records;
+        run.question = None;
         if run
             .fetch_connection
             .is_some_and(|channel| leader.is_none_or(|leader| channel.to != Node::Broker(leader)))
@@ -57,7 +89,7 @@ impl Broker {
         let position = follower.position();
         let leader_epoch = position.leader_epoch;
         let body = match run.question {
-            Question::Records => Body::Fetch {
+            None => Body::Fetch {
                 position,
                 fetch: FollowerFetch {
                     replica: id,
@@ -75,8 +107,15 @@ impl Broker {
                 is_disk_slow: self.syncing.is_slow,
                 answered_ms: run.fetch_connection.and(run.answered_ms),
             },
-            Question::LogEnd(end) => Body::ListOffset { leader_epoch, end },
-            Question::EpochEnd(epoch) => Body::EpochEnd {
+            Some(Question::LogEnd) => Body::ListOffset {
+                leader_epoch,
+                end: LogEnd::End,
+            },
+            Some(Question::LogStart) => Body::ListOffset {
+                leader_epoch,
+                end: LogEnd::Start,
+            },
+            Some(Question::EpochEnd(epoch)) => Body::EpochEnd {
                 leader_epoch,
                 epoch,
             },
@@ -122,21 +161,22 @@ impl Broker {
                 syncs,
                 ..
             } => {
-                let sent = if around.is_off(Rule::StaleAnswer) {
-                    follower.position()
-                } else {
-                    sent
-                };
-                let step = follower.on_fetch_answer(sent, answer, &self.log, now_ms);
-                if step != FollowerStep::Drop {
-                    run.validated_epoch = match answer {
-                        FetchAnswer::Records { .. } => Some(sent.leader_epoch),
-                        _ => run.validated_epoch,
-                    };
-                    run.question = Question::Records;
+                let is_expected = follower.expects(sent, now_ms)
+                    || (around.is_off(Rule::StaleAnswer) && follower.is_ready(now_ms));
+                if !is_expected {
+                    let id = self.id;
+                    return around.notes.add(|| format!("{id}: drops the answer"));
+                }
+                if let LeaderAnswer::Records(_) = answer {
+                    run.validated_epoch = Some(present);
                 }
                 let end_offset = self.log.end_offset();
-                self.take_step(step, sent, records, leader_high_watermark, around);
+                self.on_answer(answer, records, around);
+                if matches!(answer, LeaderAnswer::Diverging(_))
+                    && around.is_off(Rule::DivergingHighWatermark)
+                {
+                    (self.log).set_high_watermark(leader_high_watermark.min(self.log.end_offset()));
+                }
                 if self.log.end_offset() > end_offset {
                     self.on_copied(syncs, around);
                 }
@@ -145,92 +185,96 @@ impl Broker {
                 leader_epoch,
                 end,
                 offset,
-            } if leader_epoch == present && run.question == Question::LogEnd(end) => match offset {
-                Ok(offset) => self.on_listed_offset(end, offset, around),
-                Err(error) => self.on_leader_error(error, around),
+            } if leader_epoch == present => match (end, run.question) {
+                (LogEnd::End, Some(Question::LogEnd)) => {
+                    self.on_look_up(offset.map(LeaderAnswer::LogEnd), around)
+                }
+                (LogEnd::Start, Some(Question::LogStart)) => {
+                    self.on_look_up(offset.map(LeaderAnswer::LogStart), around)
+                }
+                _ => {}
             },
             Body::EpochEnded { leader_epoch, end } if leader_epoch == present => {
-                if let Question::EpochEnd(_) = run.question {
-                    match end {
-                        Ok(end) => self.on_epoch_end(end, around),
-                        Err(error) => self.on_leader_error(error, around),
-                    }
+                if let Some(Question::EpochEnd(_)) = run.question {
+                    self.on_look_up(end.map(LeaderAnswer::EpochEnd), around);
                 }
             }
             _ => {}
         }
     }
 
-    fn take_step(
-        &mut self,
-        step: FollowerStep,
-        sent: FetchPosition,
-        records: Vec<Record>,
-        leader_high_watermark: i64,
-        around: &mut Around<'_>,
-    ) {
-        let id = self.id;
-        match step {
-            FollowerStep::Drop => around.notes.add(|| format!("{id}: drops the answer")),
-            FollowerStep::Append {
-                up_to_epoch,
-                high_watermark,
-                log_start_offset,
-            } => {
-                let up_to_epoch = if around.is_off(Rule::LaterEpochs) {
-                    LeaderEpoch(i32::MAX)
-                } else {
-                    up_to_epoch
-                };
-                if has_unverifiable_tail(sent.leader_epoch, log_start_offset, &self.log) {
-                    let offset = sent.fetch_offset;
-                    around
-                        .notes
-                        .add(|| format!("{id}: drops its log, begins at {offset}"));
-                    self.log.restart_at(offset);
-                }
-                self.append_as_follower(up_to_epoch, sent, records, around);
-                self.take_over(high_watermark, log_start_offset, around);
+    fn on_look_up(&mut self, answer: Result<LeaderAnswer, LeaderError>, around: &mut Around<'_>) {
+        self.on_answer(
+            answer.unwrap_or_else(LeaderAnswer::Error),
+            Vec::new(),
+            around,
+        );
+    }
+
+    /// Acts on an answer that counts.
+    fn on_answer(&mut self, answer: LeaderAnswer, records: Vec<Record>, around: &mut Around<'_>) {
+        let Some(run) = &mut self.run else { return };
+        let Some(follower) = &run.follower else {
+            return;
+        };
+        let sent = follower.position();
+        let span = |(offset, record): (i64, &Record)| BatchSpan {
+            offsets: offset..offset + 1,
+            epoch: record.epoch,
+        };
+        let batches = Vec::from_iter((sent.fetch_offset..).zip(&records).map(span));
+        run.question = None;
+        match next_step(sent, answer, &batches, &self.log, &NeverCopiesAnew) {
+            FollowerStep::Append(append) => {
+                self.change_log(&append.changes, around);
+                self.follow_log_start(append.log_start_offset, around);
+                self.append_as_follower(&append, records, around);
+                self.take_over(&append, around);
             }
-            FollowerStep::Truncate(truncation) => {
-                let offset = truncation.offset;
-                around.notes.add(|| {
-                    let more = if truncation.is_complete {
+            FollowerStep::Prepare(changes) | FollowerStep::Reposition(changes) => {
+                self.change_log(&changes, around);
+                self.on_log_changed();
+            }
+            FollowerStep::Ask(question) => run.question = Some(question),
+            step @ (FollowerStep::BackOff | FollowerStep::Fail) => self.rest(&step, around),
+        }
+    }
+
+    fn change_log(&mut self, changes: &[LogChange], around: &mut Around<'_>) {
+        let id = self.id;
+        for change in changes {
+            match *change {
+                LogChange::Truncate(cut) => {
+                    let more = if cut.is_complete {
                         ""
                     } else {
                         ", and asks again"
                     };
-                    format!("{id}: truncates to {offset}{more}")
-                });
-                self.log.truncate_to(offset);
-                if around.is_off(Rule::DivergingHighWatermark) {
-                    self.log
-                        .set_high_watermark(leader_high_watermark.min(self.log.end_offset()));
+                    (around.notes).add(|| format!("{id}: truncates to {}{more}", cut.offset));
+                    self.log.truncate_to(cut.offset);
                 }
-                self.on_log_changed();
-            }
-            FollowerStep::FindOffset => {
-                if let Some(run) = &mut self.run {
-                    run.question = Question::LogEnd(LogEnd::End);
+                LogChange::RestartAt { offset, .. } => {
+                    (around.notes).add(|| format!("{id}: drops its log, begins at {offset}"));
+                    self.log.restart_at(offset);
                 }
+                ref other => unreachable!("{other:?} is for a log that is compacted or has a hole"),
             }
-            FollowerStep::BackOff | FollowerStep::Fail => self.rest(step, around),
         }
     }
 
     fn append_as_follower(
         &mut self,
-        up_to_epoch: LeaderEpoch,
-        sent: FetchPosition,
+        append: &Append,
         records: Vec<Record>,
         around: &mut Around<'_>,
     ) {
         let id = self.id;
         let first = self.log.end_offset();
-        debug_assert!(
-            sent.fetch_offset == first || around.off.is_some(),
-            "an accepted answer follows the log"
-        );
+        let up_to_epoch = if around.is_off(Rule::LaterEpochs) {
+            LeaderEpoch(i32::MAX)
+        } else {
+            append.up_to_epoch
+        };
         if let Some(run) = self.run.as_mut().filter(|_| !records.is_empty()) {
             run.is_blocked = self.disk == Disk::Full;
             if run.is_blocked {
@@ -252,13 +296,8 @@ impl Broker {
     }
 
     /// Takes over the leader's high watermark and log start after an append.
-    fn take_over(
-        &mut self,
-        leader_high_watermark: i64,
-        leader_log_start_offset: i64,
-        around: &mut Around<'_>,
-    ) {
-        let id = self.id;
+    fn take_over(&mut self, append: &Append, around: &mut Around<'_>) {
+        let (id, leader_high_watermark) = (self.id, append.high_watermark);
         let before = self.log.offsets();
         let high_watermark = follower_high_watermark(leader_high_watermark, before);
         if high_watermark != before.high_watermark {
@@ -268,11 +307,7 @@ impl Broker {
                 .add(|| format!("{id}: high watermark {from} -> {high_watermark}"));
             self.log.set_high_watermark(high_watermark);
         }
-        let offsets = self.log.offsets();
-        if let Some(offset) = follower_log_start_offset(leader_log_start_offset, offsets) {
-            around.notes.add(|| format!("{id}: log begins at {offset}"));
-            self.log.advance_start(offset);
-        }
+        self.follow_log_start(append.log_start_offset, around);
         let log = &self.log;
         let latest_epoch = log.get(log.end_offset() - 1).map(|record| record.epoch);
         if let Some(follower) = self.run.as_mut().and_then(|run| run.follower.as_mut()) {
@@ -280,62 +315,16 @@ impl Broker {
         }
     }
 
-    fn on_listed_offset(&mut self, end: LogEnd, offset: i64, around: &mut Around<'_>) {
+    fn follow_log_start(&mut self, leader_log_start_offset: i64, around: &mut Around<'_>) {
         let id = self.id;
-        let Some(run) = &mut self.run else { return };
-        let Some(follower) = &run.follower else {
-            return;
-        };
-        run.question = Question::Records;
-        match end {
-            LogEnd::End => match follower.on_leader_log_end_offset(offset, &self.log) {
-                LogEndStep::TruncateTo(offset) => {
-                    around
-                        .notes
-                        .add(|| format!("{id}: truncates to the leader's end {offset}"));
-                    self.log.truncate_to(offset);
-                    self.on_log_changed();
-                }
-                LogEndStep::FindLogStart => run.question = Question::LogEnd(LogEnd::Start),
-            },
-            LogEnd::Start => match follower.on_leader_log_start_offset(offset, &self.log) {
-                LogStartStep::RestartAt(offset) => {
-                    around
-                        .notes
-                        .add(|| format!("{id}: drops its log, begins at {offset}"));
-                    self.log.restart_at(offset);
-                    self.on_log_changed();
-                }
-                LogStartStep::FindEpochEnd(epoch) => run.question = Question::EpochEnd(epoch),
-                LogStartStep::FetchAgain => self.on_log_changed(),
-            },
+        if let Some(offset) = follower_log_start_offset(leader_log_start_offset, self.log.offsets())
+        {
+            around.notes.add(|| format!("{id}: log begins at {offset}"));
+            self.log.advance_start(offset);
         }
     }
 
-    fn on_epoch_end(&mut self, end: Option<EpochEnd>, around: &mut Around<'_>) {
-        let id = self.id;
-        let cut = truncation(end, &self.log);
-        around
-            .notes
-            .add(|| format!("{id}: truncates to {}", cut.offset));
-        self.log.truncate_to(cut.offset);
-        if let Some(run) = &mut self.run {
-            run.question = Question::Records;
-        }
-        self.on_log_changed();
-    }
-
-    fn on_leader_error(&mut self, error: LeaderError, around: &mut Around<'_>) {
-        let Some(run) = &mut self.run else { return };
-        let Some(follower) = &run.follower else {
-            return;
-        };
-        run.question = Question::Records;
-        let step = follower.on_error(error);
-        self.rest(step, around);
-    }
-
-    fn rest(&mut self, step: FollowerStep, around: &mut Around<'_>) {
+    fn rest(&mut self, step: &FollowerStep, around: &mut Around<'_>) {
         let id = self.id;
         let now_ms = around.now_ms;
         let Some(follower) = self.run.as_mut().and_then(|run| run.follower.as_mut()) else {

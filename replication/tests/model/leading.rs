@@ -10,7 +10,9 @@ use highwater_replication::state::alter_partition::{
 use highwater_replication::state::confirmation::{Members, Standing};
 use highwater_replication::state::fencing::check_leader_epoch;
 use highwater_replication::state::fetch_position::{PositionVerdict, judge_position};
-use highwater_replication::state::follower::{FetchAnswer, FetchPosition, LeaderError};
+use highwater_replication::state::follower::{
+    FetchPosition, LeaderAnswer, LeaderError, LeaderOffsets,
+};
 use highwater_replication::state::isr::IsrProposal;
 use highwater_replication::state::leader::{FetchRead, LeaderEffects, LeaderState};
 use highwater_replication::state::replica_progress::FollowerFetch;
@@ -188,17 +190,18 @@ impl Broker {
                     self.log.end_offset(),
                     around.setup.fetch_records,
                 );
-                FetchAnswer::Records {
+                LeaderAnswer::Records(LeaderOffsets {
                     high_watermark: leader_high_watermark,
                     log_start_offset,
-                }
+                    removals: None,
+                })
             }
-            Ok(Some(diverging)) => FetchAnswer::Diverging(diverging),
-            Err(error) => FetchAnswer::Error(error),
+            Ok(Some(diverging)) => LeaderAnswer::Diverging(diverging),
+            Err(error) => LeaderAnswer::Error(error),
         };
         let now_ms = around.setup.confirmations.then_some(around.now_ms);
         if let (Some(run), Some(_)) = (&mut self.run, now_ms)
-            && !matches!(answer, FetchAnswer::Error(_))
+            && !matches!(answer, LeaderAnswer::Error(_))
         {
             let answered_ms = if around.is_off(Rule::ConfirmingResponse) {
                 now_ms

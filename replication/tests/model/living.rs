@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use highwater_replication::cluster::heartbeat::{BrokerHeartbeat, HeartbeatReply};
-use highwater_replication::cluster::intact::Intact;
-use highwater_replication::cluster::log_ends::{LogEnd, LogEndReport};
+use highwater_replication::cluster::log_ends::LogEndReport;
 use highwater_replication::cluster::{ClusterImage, ReplicationDefaults, TopicRules};
+use highwater_replication::state::election_report::election_report;
 use highwater_replication::state::leader::LeaderConfig;
 use highwater_replication::state::leadership::{Leadership, Moment};
 use highwater_replication::state::replica::RoleChange;
@@ -101,25 +101,13 @@ impl Broker {
         if known.leader.is_some() {
             return None;
         }
-        let mut epochs: Vec<_> = self
-            .log
-            .records()
-            .map(|(at, record)| (record.epoch, at))
-            .collect();
-        epochs.dedup_by_key(|(epoch, _)| *epoch);
-        epochs.reverse();
-        let offset = self.log.end_offset();
-        Some(LogEndReport {
-            topic_id: TOPIC_ID,
-            partition: 0,
-            partition_epoch: known.partition_epoch,
-            end: Some(LogEnd { offset, epochs }),
-            intact: Intact::Whole {
-                log_start_offset: self.log.start_offset(),
-            },
-            is_synced: self.syncing.has_evidence(),
-            damage: None,
-        })
+        let (log, is_synced) = (Some(&self.log), self.syncing.has_evidence());
+        Some(election_report(
+            (TOPIC_ID, 0),
+            known.partition_epoch,
+            log,
+            is_synced,
+        ))
     }
 
     /// A controller answered a registration.

@@ -2,6 +2,7 @@
 //! was synced and maybe some of the rest.
 
 use highwater_replication::state::leadership::LogOffsets;
+use highwater_replication::state::log_summary::LogSummary;
 use highwater_replication::state::truncation::FollowerLog;
 use highwater_storage::LeaderEpoch;
 
@@ -212,5 +213,11 @@ impl FollowerLog for ReplicaLog {
 
     fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, i64)> {
         self.epochs.end_offset_for(epoch, self.end_offset())
+    }
+}
+
+impl LogSummary for ReplicaLog {
+    fn epoch_for_offset(&self, offset: i64) -> Option<LeaderEpoch> {
+        self.epochs.at(offset)
     }
 }

@@ -6,7 +6,7 @@ use std::fmt;
 use highwater_replication::cluster::heartbeat::{BrokerHeartbeat, HeartbeatReply};
 use highwater_replication::cluster::log_ends::LogEndReport;
 use highwater_replication::state::alter_partition::{AlterPartitionError, AlteredPartition};
-use highwater_replication::state::follower::{FetchAnswer, FetchPosition, LeaderError};
+use highwater_replication::state::follower::{FetchPosition, LeaderAnswer, LeaderError};
 use highwater_replication::state::isr::IsrProposal;
 use highwater_replication::state::replica_progress::FollowerFetch;
 use highwater_replication::state::truncation::EpochEnd;
@@ -108,7 +108,7 @@ pub(crate) enum Body {
     /// The answer to it, with the position that it was for.
     Fetched {
         sent: FetchPosition,
-        answer: FetchAnswer,
+        answer: LeaderAnswer,
         /// The leader's high watermark, whatever the answer.
         leader_high_watermark: i64,
         records: Vec<Record>,

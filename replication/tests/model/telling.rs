@@ -1,6 +1,6 @@
 //! Messages in words, for scripts.
 
-use highwater_replication::state::follower::{FetchAnswer, FetchPosition};
+use highwater_replication::state::follower::{FetchPosition, LeaderAnswer, LeaderOffsets};
 
 use super::message::{Body, Channel, LogEnd};
 
@@ -19,7 +19,7 @@ pub(crate) fn told(channel: Channel, body: &Body) -> String {
             records,
             ..
         } => match answer {
-            FetchAnswer::Records { high_watermark, .. } => {
+            LeaderAnswer::Records(LeaderOffsets { high_watermark, .. }) => {
                 let first = sent.fetch_offset;
                 let records = match records.len() as i64 {
                     0 => "no records".to_owned(),
@@ -27,10 +27,11 @@ pub(crate) fn told(channel: Channel, body: &Body) -> String {
                 };
                 format!("{records}, high watermark {high_watermark}")
             }
-            FetchAnswer::Diverging(end) => {
+            LeaderAnswer::Diverging(end) => {
                 format!("diverging: epoch {} ends at {}", end.epoch, end.end_offset)
             }
-            FetchAnswer::Error(error) => error.to_string(),
+            LeaderAnswer::Error(error) => error.to_string(),
+            other => unreachable!("{other:?} answers no fetch"),
         },
         Body::ListOffset { end, .. } => match end {
             LogEnd::Start => "where does the log begin?".to_owned(),

@@ -31,7 +31,7 @@ use crate::segment::{DELETED_SUFFIX, LOG_FIRST, LOG_SUFFIX, Segment, file_name};
 use crate::types::LeaderEpoch;
 
 /// The contents of `outdated-log`: a line with the four offsets, one with the epochs, and one with the segments.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OutdatedLog {
     /// The new copy replaces it on reaching this offset, which is committed.
     pub needed_below: i64,

@@ -4,19 +4,17 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use highwater_storage::{Log, StorageError};
+use highwater_storage::StorageError;
 
-use super::answered::{Answered, SlowStep, append};
+use super::answered::Answered;
 use super::followed::Followed;
 use super::session::FetchSession;
 use super::task::Fetcher;
 use crate::runtime::condition::Obstacle;
-use crate::runtime::leader_endpoint::{FetchedPartition, FetchedRecords};
-use crate::runtime::partition::{FollowError, FollowerAppend};
-use crate::state::epoch_gaps::epoch_gaps;
-use crate::state::follower::{
-    FetchAnswer, FollowerState, FollowerStep, LeaderError, refusal_backoff_ms,
-};
+use crate::runtime::leader_endpoint::FetchedPartition;
+use crate::runtime::partition::{FollowError, FollowerAppend, Outcome, Received};
+use crate::state::follower::{FollowerState, LeaderAnswer, LeaderError, refusal_backoff_ms};
+use crate::state::steps::FollowerStep;
 
 /// After appending this many bytes, the fetcher yields its thread to other tasks.
 const BYTES_BETWEEN_YIELDS: usize = 1 << 20;
@@ -62,18 +60,19 @@ impl Fetcher {
                 turns -= 1;
                 self.followed.on_served(&followed);
             }
-            let answered = Answered {
-                followed,
-                state,
-                sent,
-            };
+            let answered = Answered { followed, sent };
             unyielded += bytes;
             if (answer.answer.as_ref()).is_ok_and(|it| it.flush_offset.is_some()) {
                 (answered.followed.has_named_flush).store(true, Ordering::Relaxed);
             }
-            let partition = &answered.followed.partition;
-            if let Some(slow_step) = self.on_answer(&answered, answer.answer) {
-                self.begin_slow_step(answered, slow_step);
+            if !state.expects(sent, self.context.now_ms()) {
+                continue;
+            }
+            let (partition, received) =
+                (&answered.followed.partition, Received::from(answer.answer));
+            let outcome = partition.follow_at_once(sent, &received);
+            if let Some(step) = self.on_outcome(&answered, &received, outcome) {
+                self.begin_slow_step(answered, received, step);
                 has_begun_slow_step = true;
             } else if bytes > 0 && partition.log().is_flush_owed() {
                 flushing.push(answered.followed);
@@ -112,99 +111,61 @@ impl Fetcher {
         let _ = tokio::time::timeout(longest, all).await;
     }
 
-    /// Handles one partition of a Fetch response. What is quick, such as a plain append or a
-    /// back-off, is done here and gives `None`. Work that waits for the disk or for another request
-    /// to the leader, such as a truncation, is returned for the caller to start.
-    fn on_answer(
+    /// Updates the follower's state with the `outcome` of a step for what it has `received`. Returns a step that is
+    /// left and waits for the disk or for another request to the leader.
+    pub(super) fn on_outcome(
         &self,
         answered: &Answered,
-        answer: Result<FetchedRecords, LeaderError>,
-    ) -> Option<SlowStep> {
-        let log = answered.followed.partition.followed_log();
-        let told = match &answer {
-            Err(error) => FetchAnswer::Error(*error),
-            Ok(FetchedRecords {
-                diverging_epoch: Some(end),
-                ..
-            }) => FetchAnswer::Diverging(*end),
-            Ok(fetched) => FetchAnswer::Records {
-                high_watermark: fetched.high_watermark,
-                log_start_offset: fetched.log_start_offset,
-            },
-        };
-        let now_ms = self.context.now_ms();
-        let state = &answered.state;
-        match state.on_fetch_answer(answered.sent, told, &log, now_ms) {
-            FollowerStep::Drop => {}
-            FollowerStep::Append { .. } => {
-                let fetched = answer.ok()?;
-                let (partition, sent) = (&answered.followed.partition, answered.sent);
-                let preparation =
-                    partition.on_leader_removals(sent, &fetched, Log::is_short_of_space);
-                if let Some(preparation) =
-                    preparation.filter(|it| !it.keeps_answer() || log.hole.is_some())
-                {
-                    return Some(SlowStep::Prepare(preparation));
-                }
-                if log.hole.is_some() {
-                    return Some(SlowStep::ResolveHole(fetched));
-                }
-                let gaps = epoch_gaps(sent, &fetched.records);
-                if preparation.is_some()
-                    || !gaps.is_empty()
-                    || partition.has_to_restart_for(sent.leader_epoch, &fetched)
-                {
-                    return Some(SlowStep::Append(fetched, gaps, preparation));
-                }
-                self.on_appended(answered, &fetched, append(partition, sent, &fetched, &[]));
+        received: &Received,
+        outcome: Result<Outcome, FollowError>,
+    ) -> Option<FollowerStep> {
+        match outcome {
+            Ok(Outcome::Appended(appended)) => self.on_appended(answered, received, appended),
+            Ok(Outcome::Prepared) => {
+                let log = answered.followed.partition.log();
+                self.update(answered, |state| state.on_log_changed(&**log));
             }
-            FollowerStep::Truncate(cut) => return Some(SlowStep::Truncate(cut.offset)),
-            FollowerStep::FindOffset => return Some(SlowStep::FindOffset),
-            FollowerStep::BackOff => self.on_refusal(answered, answer.err()?),
-            FollowerStep::Fail => self.fence(answered),
+            Ok(Outcome::Repositioned) => {
+                answered.followed.on_log_written();
+                self.go_on_at_log_end(answered);
+            }
+            Ok(Outcome::Left(FollowerStep::BackOff)) => match received.answer {
+                LeaderAnswer::Error(error) => self.on_refusal(answered, error),
+                _ => self.back_off(answered),
+            },
+            Ok(Outcome::Left(FollowerStep::Fail)) => self.fence(answered),
+            Ok(Outcome::Left(step)) => return Some(step),
+            Err(error) => self.on_follow_error(answered, error),
         }
         None
     }
 
-    /// Updates the follower's state with the result of appending `fetched`, or handles the append's
-    /// error.
-    pub(super) fn on_appended(
-        &self,
-        answered: &Answered,
-        fetched: &FetchedRecords,
-        appended: Result<FollowerAppend, FollowError>,
-    ) {
-        match appended {
-            Ok(appended) => {
-                answered.followed.on_answered();
-                if appended.size_bytes > 0 {
-                    answered.followed.on_log_written();
-                }
-                self.update(answered, |state| {
-                    state.on_appended(
-                        appended.log_end_offset,
-                        appended.last_epoch,
-                        fetched.high_watermark,
-                    );
-                });
-                if appended.size_bytes == 0 && !fetched.records.is_empty() {
-                    // The answer had only batches of a later leader epoch, which the metadata will
-                    // bring soon.
-                    self.back_off(answered);
-                }
-            }
-            Err(error) => self.on_follow_error(answered, error),
+    fn on_appended(&self, answered: &Answered, received: &Received, appended: FollowerAppend) {
+        answered.followed.on_answered();
+        if appended.size_bytes > 0 {
+            answered.followed.on_log_written();
+        }
+        self.update(answered, |state| {
+            state.on_appended(
+                appended.log_end_offset,
+                appended.last_epoch,
+                appended.leader_high_watermark,
+            );
+        });
+        if appended.size_bytes == 0 && !received.records.is_empty() {
+            // The answer had only batches of a later leader epoch, which the metadata will bring soon.
+            self.back_off(answered);
         }
     }
 
     /// Moves the fetch position to the end of the log, which may have changed. Backs off if the
     /// position is the same, since the leader would give the same answer.
-    pub(super) fn go_on_at_log_end(&self, answered: &Answered) {
-        let log = answered.followed.partition.followed_log();
+    fn go_on_at_log_end(&self, answered: &Answered) {
+        let log = answered.followed.partition.log();
         let mut has_moved = false;
         self.update(answered, |state| {
             let before = state.position();
-            state.on_log_changed(&log);
+            state.on_log_changed(&**log);
             has_moved = state.position() != before;
         });
         if !has_moved {
@@ -214,12 +175,11 @@ impl Fetcher {
 
     /// Handles a failed append or truncation: fetches again from the log's end, after a back-off if
     /// need be, or stops following the partition if the error will not pass.
-    pub(super) fn on_follow_error(&self, answered: &Answered, error: FollowError) {
+    fn on_follow_error(&self, answered: &Answered, error: FollowError) {
         let topic_partition = answered.followed.partition.topic_partition();
         let leader = self.leader;
         match error {
-            // The replica's role has changed, it is being deleted, or its log ends elsewhere than
-            // the fetcher thought.
+            // The replica's role has changed, or it is being deleted.
             FollowError::Stale | FollowError::Storage(StorageError::Closed(_)) => {
                 self.go_on_at_log_end(answered);
             }
@@ -233,10 +193,17 @@ impl Fetcher {
                 let obstacle = Obstacle::FetchRefused(FollowError::Corrupt(reason).to_string());
                 self.followed.on_setback(&answered.followed, obstacle);
             }
+            FollowError::Storage(error @ StorageError::Panicked { .. }) => {
+                tracing::error!(%topic_partition, %error, "cannot replicate the partition from its leader for now; retrying");
+                self.go_on_at_log_end(answered);
+                self.back_off(answered);
+                (self.followed)
+                    .on_setback(&answered.followed, Obstacle::AppendFails(error.to_string()));
+            }
             FollowError::Storage(error) if error.is_shortage() => {
-                let log = answered.followed.partition.followed_log();
+                let log = answered.followed.partition.log();
                 let was_blocked = answered.followed.is_blocked.swap(true, Ordering::Relaxed);
-                self.update(answered, |state| state.on_log_changed(&log));
+                self.update(answered, |state| state.on_log_changed(&**log));
                 let obstacle = if error.is_storage_full() {
                     Obstacle::NoSpace(answered.followed.partition.log().log_dir())
                 } else {
@@ -307,7 +274,7 @@ impl Fetcher {
     /// Applies `change` to the follower state of the partition that a fetch answer is for. Does
     /// nothing if the partition has since been removed from this fetcher or added again, which
     /// makes the answer stale.
-    pub(super) fn update(&self, answered: &Answered, change: impl FnOnce(&mut FollowerState)) {
+    fn update(&self, answered: &Answered, change: impl FnOnce(&mut FollowerState)) {
         self.followed.update(&answered.followed, change);
     }
 }

@@ -1,19 +1,22 @@
-//! Carries out the [slow steps](SlowStep) that answers need: look-ups at the leader, and changes of
+//! Carries out the *slow steps* that answers need: look-ups at the leader, and changes of
 //! the log that wait for the disk. The partition stays out of the fetches meanwhile, and the
 //! fetcher's other partitions go on.
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use highwater_host::task;
-use highwater_storage::LeaderEpoch;
+use highwater_storage::log::ExpectedTruncation;
+use highwater_storage::{LeaderEpoch, Log, StorageError};
 
-use super::answered::{Answered, SlowStep, append};
+use super::answered::Answered;
 use super::followed::topic_id_partition;
 use super::task::{Fetcher, disk_turns};
 use crate::runtime::leader_endpoint::{LeaderEndpointError, ReplicaOffset};
-use crate::runtime::partition::{FollowError, Partition};
-use crate::state::follower::{FollowerStep, LeaderError, LogEndStep, LogStartStep};
-use crate::state::truncation::{EpochEnd, truncation};
+use crate::runtime::partition::{FollowError, Outcome, Partition, Received};
+use crate::state::follower::{LeaderAnswer, LeaderError};
+use crate::state::steps::{FollowerStep, LogChange, Question};
+use crate::state::truncation::EpochEnd;
 
 impl Fetcher {
     /// Waits until the unfinished slow steps (appends and other work that runs beside the fetch
@@ -26,14 +29,21 @@ impl Fetcher {
         let _ = self.kept_bytes.subscribe().wait_for(is_little).await;
     }
 
-    /// Starts `slow_step`, work that waits for the disk or the leader, concurrently with the fetch
-    /// loop. Its partition is left out of fetches until the step has ended.
-    pub(super) fn begin_slow_step(self: &Arc<Self>, answered: Answered, mut slow_step: SlowStep) {
+    /// Starts `step`, which waits for the disk or the leader, concurrently with the fetch loop. Its
+    /// partition is left out of fetches until the step has ended.
+    pub(super) fn begin_slow_step(
+        self: &Arc<Self>,
+        answered: Answered,
+        mut received: Received,
+        step: FollowerStep,
+    ) {
         self.followed.on_slow_step_begun(&answered.followed);
-        let (this, bytes) = (Arc::clone(self), slow_step.own_records());
+        // A slice would keep the whole Fetch response in memory.
+        received.records = Bytes::copy_from_slice(&received.records);
+        let (this, bytes) = (Arc::clone(self), received.records.len());
         self.kept_bytes.send_modify(|kept| *kept += bytes);
         self.run_beside(async move {
-            if let Err(error) = this.carry_out(&answered, slow_step).await {
+            if let Err(error) = this.carry_out(&answered, received, step).await {
                 this.on_look_up_error(&answered, &error);
             }
             this.kept_bytes.send_modify(|kept| *kept -= bytes);
@@ -41,54 +51,55 @@ impl Fetcher {
         });
     }
 
-    /// Runs one slow step to its end: an append that needs a look-up or a fresh log, a truncation,
-    /// the recovery from OFFSET_OUT_OF_RANGE, or the handling of a hole in the log. Only a failed
-    /// look-up at the leader is returned; errors of the log are handled here.
-    async fn carry_out(&self, answered: &Answered, slow_step: SlowStep) -> Result<(), LookUpError> {
-        let sent = answered.sent;
-        match slow_step {
-            SlowStep::ResolveHole(fetched) => {
-                self.change_log(answered, move |partition| {
-                    partition.on_answer_at_hole(sent, &fetched)
-                })
-                .await;
-            }
-            SlowStep::Append(fetched, gaps, preparation) => {
-                let partition = &answered.followed.partition;
-                let starts = self.starts_in_gaps(partition, sent.leader_epoch, gaps);
-                let (starts, records) = (starts.await?, fetched.clone());
-                let appended = self.on_disk(answered, move |partition| {
-                    if let Some(preparation) = preparation {
-                        partition.prepare(sent, preparation)?;
-                    }
-                    append(partition, sent, &records, &starts)
-                });
-                self.on_appended(answered, &fetched, appended.await);
-            }
-            SlowStep::Prepare(preparation) => {
-                let prepare = move |partition: &Partition| partition.prepare(sent, preparation);
-                match self.on_disk(answered, prepare).await {
-                    Ok(true) => {
-                        let log = answered.followed.partition.followed_log();
-                        self.update(answered, |state| state.on_log_changed(&log));
-                    }
-                    Ok(false) => self.back_off(answered),
-                    Err(error) => self.on_follow_error(answered, error),
+    /// Carries out `step` and those that follow from it. Only a failed look-up at the leader is
+    /// returned; errors of the log are handled here.
+    async fn carry_out(
+        &self,
+        answered: &Answered,
+        mut received: Received,
+        step: FollowerStep,
+    ) -> Result<(), LookUpError> {
+        let (partition, sent) = (&answered.followed.partition, answered.sent);
+        let mut next = Some(step);
+        while let Some(step) = next {
+            let outcome = if let FollowerStep::Ask(question) = step {
+                received = self.ask(answered, question).await?.into();
+                let outcome = partition.follow_at_once(sent, &received);
+                if let LeaderAnswer::LogEnd(leader_end) = received.answer {
+                    tracing::warn!(
+                        topic_partition = %partition.topic_partition(), leader_epoch = %sent.leader_epoch,
+                        fetch_offset = sent.fetch_offset, leader_end, truncates = leader_end < sent.fetch_offset,
+                        "this follower's fetch offset is out of range on the leader"
+                    );
                 }
-            }
-            SlowStep::Truncate(offset) => self.truncate(answered, offset).await,
-            SlowStep::FindOffset => self.find_offset(answered).await?,
+                outcome
+            } else {
+                let _expected = expect_truncation(partition.log(), &step);
+                let starts = match step {
+                    FollowerStep::Append(append) => Some(
+                        self.starts_in_gaps(partition, sent.leader_epoch, append.gaps)
+                            .await?,
+                    ),
+                    _ => None,
+                };
+                let received = received.clone();
+                let follow = move |partition: &Partition| {
+                    partition.follow(sent, &received, starts.as_deref(), Log::is_short_of_space)
+                };
+                self.on_disk(answered, follow).await
+            };
+            next = self.on_outcome(answered, &received, outcome);
         }
         Ok(())
     }
 
     /// Runs `work` on the answered partition on a blocking thread, one at a time for each fetcher.
     /// Fails with [`FollowError::Stale`] if the partition was removed or added again meanwhile.
-    async fn on_disk<T: Send + 'static>(
+    async fn on_disk(
         &self,
         answered: &Answered,
-        work: impl FnOnce(&Partition) -> Result<T, FollowError> + Send + 'static,
-    ) -> Result<T, FollowError> {
+        work: impl FnOnce(&Partition) -> Result<Outcome, FollowError> + Send + 'static,
+    ) -> Result<Outcome, FollowError> {
         let turns = if answered.followed.partition.log().is_disk_slow() {
             1
         } else {
@@ -105,77 +116,29 @@ impl Fetcher {
                 Err(FollowError::Stale)
             }
         });
-        // `work` has panicked. The panic hook has logged where; the log is in an unknown state.
-        (done.await).unwrap_or_else(|error| Err(FollowError::Corrupt(error.to_string())))
+        done.await.unwrap_or_else(|_| {
+            let dir = answered.followed.partition.log().dir();
+            Err(StorageError::Panicked { dir }.into())
+        })
     }
 
-    /// Runs `change`, such as a truncation, on the answered partition on a blocking thread. Then
-    /// moves the fetch position to the log's new end, or handles the error.
-    async fn change_log(
+    async fn ask(
         &self,
         answered: &Answered,
-        change: impl FnOnce(&Partition) -> Result<(), FollowError> + Send + 'static,
-    ) {
-        match self.on_disk(answered, change).await {
-            Ok(()) => {
-                answered.followed.on_log_written();
-                self.go_on_at_log_end(answered);
+        question: Question,
+    ) -> Result<LeaderAnswer, LookUpError> {
+        let (partition, leader_epoch) = (&answered.followed.partition, answered.sent.leader_epoch);
+        Ok(match question {
+            Question::LogEnd => {
+                LeaderAnswer::LogEnd(self.list_offset(answered, ReplicaOffset::LogEnd).await?)
             }
-            Err(error) => self.on_follow_error(answered, error),
-        }
-    }
-
-    /// Truncates the partition's log to `offset` on a blocking thread, and fetches on from its new
-    /// end.
-    async fn truncate(&self, answered: &Answered, offset: i64) {
-        let leader_epoch = answered.sent.leader_epoch;
-        let _expected = answered.followed.partition.log().expect_truncation(offset);
-        self.change_log(answered, move |partition| {
-            partition.truncate_as_follower(leader_epoch, offset)
+            Question::LogStart => {
+                LeaderAnswer::LogStart(self.list_offset(answered, ReplicaOffset::LogStart).await?)
+            }
+            Question::EpochEnd(epoch) => {
+                LeaderAnswer::EpochEnd(self.epoch_end(partition, leader_epoch, epoch).await?)
+            }
         })
-        .await;
-    }
-
-    /// Recovers from OFFSET_OUT_OF_RANGE: asks where the leader's log ends and begins, and
-    /// truncates the local log or starts it afresh to fit.
-    async fn find_offset(&self, answered: &Answered) -> Result<(), LookUpError> {
-        let partition = &answered.followed.partition;
-        let leader_epoch = answered.sent.leader_epoch;
-        let log = partition.followed_log();
-        let leader_end = self.list_offset(answered, ReplicaOffset::LogEnd).await?;
-        let topic_partition = partition.topic_partition();
-        let step = answered.state.on_leader_log_end_offset(leader_end, &log);
-        let truncates = matches!(step, LogEndStep::TruncateTo(_));
-        tracing::warn!(
-            %topic_partition, %leader_epoch, fetch_offset = answered.sent.fetch_offset, leader_end, truncates,
-            "this follower's fetch offset is out of range on the leader"
-        );
-        if let LogEndStep::TruncateTo(offset) = step {
-            self.truncate(answered, offset).await;
-            return Ok(());
-        }
-        let leader_start = self.list_offset(answered, ReplicaOffset::LogStart).await?;
-        let step = answered
-            .state
-            .on_leader_log_start_offset(leader_start, &log);
-        match step {
-            LogStartStep::RestartAt(offset) => {
-                let own = partition.log();
-                let _expected =
-                    (log.hole.is_none()).then(|| own.expect_truncation(own.log_start_offset()));
-                self.change_log(answered, move |partition| {
-                    partition.restart_as_follower(leader_epoch, offset)
-                })
-                .await;
-            }
-            LogStartStep::FindEpochEnd(epoch) => {
-                let end = self.epoch_end(partition, leader_epoch, epoch).await?;
-                let cut = truncation(end, &log);
-                self.truncate(answered, cut.offset).await;
-            }
-            LogStartStep::FetchAgain => self.back_off(answered),
-        }
-        Ok(())
     }
 
     /// Asks the leader for the start or the end of its log.
@@ -209,12 +172,25 @@ impl Fetcher {
         let topic_partition = answered.followed.partition.topic_partition();
         tracing::warn!(%topic_partition, %error, "cannot get the partition's offsets from the leader");
         match error {
-            LookUpError::Leader(error) if answered.state.on_error(*error) == FollowerStep::Fail => {
-                self.fence(answered);
-            }
+            LookUpError::Leader(LeaderError::FencedLeaderEpoch) => self.fence(answered),
             LookUpError::Leader(_) | LookUpError::Endpoint(_) => self.back_off(answered),
         }
     }
+}
+
+/// Announces the truncation in `step` while that waits for its turn, so that many logs share a write of the checkpoints.
+fn expect_truncation(log: &Arc<Log>, step: &FollowerStep) -> Option<ExpectedTruncation> {
+    let FollowerStep::Reposition(changes) = step else {
+        return None;
+    };
+    let offset = match changes.first()? {
+        LogChange::Truncate(cut) => cut.offset,
+        LogChange::RestartAt {
+            sets_aside: false, ..
+        } => log.log_start_offset(),
+        _ => return None,
+    };
+    Some(log.expect_truncation(offset))
 }
 
 /// Why a look-up of an offset or an epoch at the leader has failed.

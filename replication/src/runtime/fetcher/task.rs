@@ -139,7 +139,11 @@ impl Fetcher {
         }
         let started = task::spawn_blocking(move || {
             let start = |new: Arc<Followed>| {
-                let started = catch_panic(|| new.partition.start_following(new.leader_epoch));
+                let start = || new.partition.start_following(new.leader_epoch);
+                let started = catch_unwind(AssertUnwindSafe(start)).unwrap_or_else(|_| {
+                    let dir = new.partition.log().dir();
+                    Err(StorageError::Panicked { dir }.into())
+                });
                 (new, started)
             };
             new_ones.into_iter().map(start).collect::<Vec<_>>()
@@ -317,14 +321,4 @@ impl Fetcher {
         }
         self.followed.update(followed, FollowerState::on_failed);
     }
-}
-
-/// Runs `work` on a log, and turns a panic into [`FollowError::Corrupt`]: the log is in an unknown
-/// state then. The panic hook has logged the cause.
-fn catch_panic<T>(work: impl FnOnce() -> Result<T, FollowError>) -> Result<T, FollowError> {
-    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
-        Err(FollowError::Corrupt(
-            "an operation on the log panicked".to_owned(),
-        ))
-    })
 }

@@ -5,19 +5,18 @@
 //! special care.
 
 use std::collections::BTreeMap;
-use std::ops::{Bound, Range};
+use std::ops::Bound;
 
 use arc_swap::ArcSwap;
 use highwater_storage::types::PartitionEpoch;
-use highwater_storage::{BrokerId, LeaderEpoch, Log, LogManager, TopicId, TopicPartition};
+use highwater_storage::{BrokerId, Log, LogManager, TopicId, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::hosted::Hosted;
 use crate::cluster::image::TopicImage;
-use crate::cluster::intact::Intact;
-use crate::cluster::log_ends::{LogEnd, LogEndReport, MAX_EPOCHS, MAX_REPORTS};
-use crate::state::holes::end_offset_in_election;
+use crate::cluster::log_ends::{LogEndReport, MAX_REPORTS};
+use crate::state::election_report::election_report;
 
 /// The partitions without a leader of which this broker has a replica.
 #[derive(Debug, Default)]
@@ -77,20 +76,12 @@ impl Leaderless {
             let topic = hosted.load().by_id.get(&topic_id).cloned()?;
             let replica = topic.hosted(partition);
             let log = replica.as_ref().map(|replica| &**replica.log());
-            let (end, intact) = (log.map(log_end), log.map_or(Intact::Unknown, intact));
             let name = TopicPartition::new(topic.name.clone(), partition);
             let is_known =
-                end.is_some() || (logs.unusable_dirs().is_empty() && !logs.lies_here(&name));
-            let report = LogEndReport {
-                topic_id,
-                partition,
-                partition_epoch,
-                end,
-                intact,
-                is_synced: log.is_some_and(Log::has_evidence),
-                damage: log.and_then(uncommitted_damage),
-            };
-            is_known.then_some(report)
+                log.is_some() || (logs.unusable_dirs().is_empty() && !logs.lies_here(&name));
+            let key = (topic_id, partition);
+            let is_synced = log.is_some_and(Log::has_evidence);
+            is_known.then(|| election_report(key, partition_epoch, log, is_synced))
         };
         self.next_batch().into_iter().filter_map(report).collect()
     }
@@ -109,80 +100,6 @@ impl Leaderless {
         }
         batch
     }
-}
-
-/// Describes the end of `log`, by which the controller compares the replicas of a leaderless
-/// partition: its end offset, and its latest leader epochs with their start offsets. A log with a
-/// hole (offsets lost on disk) or an unconfirmed last epoch may report a lower end, so that a whole log wins.
-fn log_end(log: &Log) -> LogEnd {
-    // This is the log with which the replica would lead.
-    if let Some(old) = log.outdated_log() {
-        return LogEnd {
-            offset: old.end_offset,
-            epochs: old.epochs.iter().rev().take(MAX_EPOCHS).copied().collect(),
-        };
-    }
-    let offset = log.first_hole().map_or(log.log_end_offset(), |hole| {
-        // Restoring an older copy of the files also sets the high watermark back. If no record is
-        // actually missing, the whole log counts, and the other replicas lose nothing to it.
-        let committed = if log.defects().lacks_records() {
-            log.high_watermark()
-        } else {
-            log.log_end_offset()
-        };
-        end_offset_in_election(hole.start, committed)
-    });
-    let Some(unconfirmed) = log.unconfirmed_offset() else {
-        return end_at(log, offset);
-    };
-    let mut end = end_at(log, offset.min(unconfirmed));
-    (end.epochs).retain(|(epoch, _)| Some(*epoch) < log.latest_epoch());
-    end
-}
-
-/// The last damaged offsets of `log`, unless they are known to be committed.
-fn uncommitted_damage(log: &Log) -> Option<Range<i64>> {
-    let last = log.damage().pop().filter(|it| !it.may_be_sound)?;
-    Some(last.offsets).filter(|it| it.start >= log.high_watermark() && log.outdated_log().is_none())
-}
-
-/// The part of `log` that lacks nothing.
-fn intact(log: &Log) -> Intact {
-    if log.is_whole() {
-        let log_start_offset = log.log_start_offset();
-        Intact::Whole { log_start_offset }
-    } else if log.outdated_log().is_some() || log.is_incomplete() {
-        Intact::Unknown
-    } else if let Some(last) = log.defects().hole_before_intact_tail(log.log_end_offset()) {
-        let end = end_at(log, log.log_end_offset());
-        Intact::BehindHoles { last, end }
-    } else {
-        Intact::Unknown
-    }
-}
-
-/// Describes `log` as if it ended at `offset`.
-fn end_at(log: &Log, offset: i64) -> LogEnd {
-    let log_start = log.log_start_offset();
-    if log_start == offset
-        && let Some(epoch) = log.last_deleted_epoch()
-    {
-        let epochs = vec![(epoch, log_start)];
-        return LogEnd { offset, epochs };
-    }
-    let mut epochs = Vec::new();
-    // A log that never had a record may still know an epoch in which it led.
-    let mut at = (offset - 1).max(log_start);
-    while at >= log_start
-        && epochs.len() < MAX_EPOCHS
-        && let Some(epoch) = log.epoch_for_offset(at)
-    {
-        let before = log.end_offset_for_epoch(LeaderEpoch(epoch.0 - 1));
-        let start = before.map_or(log_start, |(_, end)| end);
-        epochs.push((epoch, start));
-        at = start - 1;
-    }
-    LogEnd { offset, epochs }
 }
 
 #[cfg(test)]

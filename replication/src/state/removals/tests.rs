@@ -9,6 +9,12 @@ const LEADER: LeaderRemovals = LeaderRemovals {
     restored_offset: Some(3),
 };
 
+const ANEW: Option<LogChange> = Some(LogChange::CopyAnew {
+    cause: CopyCause::MissedRemovals(16),
+    start_offset: 2,
+    needed_below: 30,
+});
+
 fn own(end_offset: i64, source: Option<CopySource>) -> OwnLog {
     let below = source.map_or(0, |_| LEADER.below);
     OwnLog {
@@ -33,61 +39,57 @@ fn source(version: u64, from_offset: i64, clean_below: i64) -> Option<CopySource
 
 #[test]
 fn a_log_that_ends_before_a_removal_goes_on_only_if_it_cannot_have_needed_it() {
-    let note = |source| Some(RemovalStep::Note { below: 16, source });
-    let anew = Some(RemovalStep::CopyAnew);
+    let note = |source| Some(LogChange::NoteRemovals { below: 16, source });
     let open = |offset, own| OwnLog {
         first_undecided_offset: Some(offset),
         ..own
     };
     for (own, step) in [
         (own(16, None), None),
-        (own(15, None), anew),
+        (own(15, None), ANEW),
         (own(0, None), note(source(7, 0, 30))),
         (open(5, own(10, source(7, 0, 0))), None),
-        (own(10, source(6, 0, 15)), anew),
+        (own(10, source(6, 0, 15)), ANEW),
         (own(10, source(6, 0, 16)), note(source(7, 10, 16))),
         (
             open(5, own(10, source(6, 0, 16))),
-            Some(RemovalStep::StepBack(5)),
+            Some(LogChange::StepBack(5)),
         ),
         // A power cut has taken the log back to what it had from another version.
         (
             open(5, own(9, source(7, 10, 16))),
-            Some(RemovalStep::StepBack(5)),
+            Some(LogChange::StepBack(5)),
         ),
         (
             OwnLog {
                 start_offset: 10,
                 ..open(5, own(10, None))
             },
-            anew,
+            ANEW,
         ),
         (own(40, source(6, 0, 30)), note(None)),
     ] {
-        assert_eq!(removal_step(own, LEADER), step, "{own:?}");
+        assert_eq!(removal_change(own, LEADER, 2), step, "{own:?}");
     }
     let removing = LeaderRemovals {
         version: Removals::NO_VERSION,
         ..LEADER
     };
-    assert_eq!(
-        removal_step(own(0, None), removing),
-        Some(RemovalStep::Wait)
-    );
-    assert_eq!(removal_step(own(16, None), removing), None);
-    assert_eq!(removal_step(own(0, None), LeaderRemovals::NONE), None);
+    assert!(removing.is_changing_beyond(15) && !removing.is_changing_beyond(16));
+    assert!(!LEADER.is_changing_beyond(15));
+    assert_eq!(removal_change(own(0, None), LeaderRemovals::NONE, 2), None);
 }
 
 /// A marker can go after later ones, so "removed below" may stay while the leader removes what the copy needs.
 #[test]
 fn a_copy_does_not_go_on_unchecked_with_another_version_of_the_leaders_log() {
     let copy = own(10, source(LEADER.version, 0, 0));
-    assert_eq!(removal_step(copy, LEADER), None);
+    assert_eq!(removal_change(copy, LEADER, 2), None);
     let later = LeaderRemovals {
         version: 8,
         ..LEADER
     };
-    assert_eq!(removal_step(copy, later), Some(RemovalStep::CopyAnew));
+    assert_eq!(removal_change(copy, later, 2), ANEW);
 }
 
 #[test]
@@ -160,7 +162,7 @@ const COPY: NewCopy = NewCopy {
 
 #[test]
 fn the_outdated_log_is_needed_until_the_copy_is_a_whole_table() {
-    use OutdatedStep::{KeepUntil, SetAside};
+    use LogChange::{KeepOutdatedLogUntil as KeepUntil, SetAsideOutdatedLog as SetAside};
     for (next_end_offset, whole_from, committed, step) in [
         (30, Some(30), 50, None),
         // The leader has compacted further.
@@ -181,18 +183,21 @@ fn the_outdated_log_is_needed_until_the_copy_is_a_whole_table() {
             whole_from,
             ..COPY
         };
-        assert_eq!(outdated_step(copy), step, "{copy:?}");
+        assert_eq!(outdated_change(copy), step, "{copy:?}");
     }
 }
 
 #[test]
 fn the_outdated_log_is_deleted_for_space_only_if_the_leader_has_committed_its_offsets() {
-    for (committed, step) in [(10, OutdatedStep::Delete), (9, OutdatedStep::SetAside)] {
+    for (committed, step) in [
+        (10, LogChange::DeleteOutdatedLog),
+        (9, LogChange::SetAsideOutdatedLog),
+    ] {
         let copy = NewCopy {
             committed,
             is_short_of_space: true,
             ..COPY
         };
-        assert_eq!(outdated_step(copy), Some(step));
+        assert_eq!(outdated_change(copy), Some(step));
     }
 }

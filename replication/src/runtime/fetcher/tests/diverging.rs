@@ -14,10 +14,7 @@ fn write(fixture: &Fixture, batches: &[(i64, i32, usize)]) {
             last_fetched_epoch: None,
         };
         let records = batch(*base_offset, *epoch, *records);
-        let appended =
-            fixture
-                .partition
-                .append_as_follower(sent, &answer_with(records, 0, 0), &[], NOW_MS);
+        let appended = copy_to(&fixture.partition, sent, answer_with(records, 0, 0));
         assert!(appended.is_ok());
     }
 }
@@ -169,8 +166,7 @@ async fn what_the_leader_has_deleted_goes_before_its_records_are_appended() {
     // A refused append shows what happened before it.
     let mut damaged = batch(8, 3, 1).to_vec();
     *damaged.last_mut().expect("a batch") ^= 1;
-    let appended =
-        partition.append_as_follower(sent, &answer_with(damaged.into(), 9, 8), &[], NOW_MS);
+    let appended = copy_to(partition, sent, answer_with(damaged.into(), 9, 8));
     assert!(appended.is_err());
     assert_eq!(partition.log().log_start_offset(), 8);
 }

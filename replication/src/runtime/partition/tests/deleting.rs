@@ -43,13 +43,8 @@ fn follower(high_watermark: i64, log_start: i64) -> Fixture {
         .start_following(LeaderEpoch(2))
         .expect("it follows");
     let records = [batch(0, 1, 5), batch(5, 2, 5)].concat().into();
-    let appended = partition.append_as_follower(
-        state.position(),
-        &answer_with(records, high_watermark, log_start),
-        &[],
-        NOW_MS,
-    );
-    appended.expect("appended");
+    let answer = answer_with(records, high_watermark, log_start);
+    copy_to(partition, state.position(), answer).expect("appended");
     fixture
 }
 

@@ -33,8 +33,7 @@ fn copy(fixture: &Fixture, covers_acks_all: bool) {
     };
     let mut answer = answer_with(batch(sent.fetch_offset, 1, 1), 0, 0);
     answer.covers_acks_all = covers_acks_all;
-    let partition = &fixture.partition;
-    (partition.append_as_follower(sent, &answer, &[], NOW_MS)).unwrap();
+    copy_to(&fixture.partition, sent, answer).unwrap();
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::runtime::testing::answer_with;
-use crate::state::follower::FetchPosition;
+use crate::state::follower::{FetchPosition, LeaderAnswer};
 
 const EPOCH: LeaderEpoch = LeaderEpoch(1);
 
@@ -32,12 +32,8 @@ fn append(
     records: &bytes::Bytes,
     (high_watermark, log_start_offset): (i64, i64),
 ) -> Result<FollowerAppend, FollowError> {
-    fixture.partition.append_as_follower(
-        position,
-        &answer_with(records.clone(), high_watermark, log_start_offset),
-        &[],
-        NOW_MS,
-    )
+    let answer = answer_with(records.clone(), high_watermark, log_start_offset);
+    copy_to(&fixture.partition, position, answer)
 }
 
 fn joined(batches: &[bytes::Bytes]) -> bytes::Bytes {
@@ -55,6 +51,7 @@ fn what_the_leader_has_is_appended_as_it_is() {
             log_end_offset: 5,
             last_epoch: Some(LeaderEpoch(1)),
             size_bytes: records.len(),
+            leader_high_watermark: 4,
         }
     );
     let log = fixture.partition.log();
@@ -100,15 +97,16 @@ fn the_log_start_follows_the_leaders_up_to_the_high_watermark() {
 fn an_answer_to_another_offset_or_epoch_changes_nothing() {
     let fixture = following();
     append(&fixture, at(0), &batch(0, 1, 5), (0, 0)).expect("appended");
-    let elsewhere = append(&fixture, at(3), &batch(3, 1, 5), (9, 0));
-    assert!(matches!(elsewhere, Err(FollowError::Stale)));
+    let elsewhere = Ok(answer_with(batch(3, 1, 5), 9, 0)).into();
+    let outcome = (fixture.partition).follow(at(3), &elsewhere, Some(&[]), |_, _| false);
+    assert_eq!(outcome.expect("nothing to do"), Outcome::Repositioned);
     fixture.become_as(leadership(Some(B2), 2, 2, ALL));
     let earlier = append(&fixture, at(5), &batch(5, 1, 5), (9, 0));
     assert!(matches!(earlier, Err(FollowError::Stale)));
-    let cut = fixture.partition.truncate_as_follower(EPOCH, 0);
-    assert!(matches!(cut, Err(FollowError::Stale)));
-    let anew = fixture.partition.restart_as_follower(EPOCH, 9);
-    assert!(matches!(anew, Err(FollowError::Stale)));
+    for answer in [LeaderAnswer::LogEnd(0), LeaderAnswer::LogStart(9)] {
+        let outcome = (fixture.partition).follow(at(5), &answer.into(), None, |_, _| false);
+        assert!(matches!(outcome, Err(FollowError::Stale)));
+    }
     assert_eq!((fixture.log_end_offset(), fixture.high_watermark()), (5, 0));
 }
 
@@ -139,10 +137,7 @@ fn a_damaged_batch_is_refused_and_the_log_stays() {
 #[test]
 fn an_empty_log_within_a_batch_begins_at_the_batch() {
     let fixture = following();
-    fixture
-        .partition
-        .restart_as_follower(EPOCH, 5)
-        .expect("anew");
+    tell(&fixture.partition, EPOCH, LeaderAnswer::LogStart(5)).expect("anew");
     append(&fixture, at(5), &batch(3, 1, 4), (7, 5)).expect("appended");
     let log = fixture.partition.log();
     assert_eq!((log.log_start_offset(), log.log_end_offset()), (5, 7));
@@ -282,7 +277,11 @@ fn what_precedes_a_hole_that_the_leader_has_deleted_goes_with_it() {
         fixture.become_as(leadership(Some(B2), 1, 1, ALL));
         let log = fixture.partition.log();
         assert_eq!(log.first_hole(), Some(5..10));
-        let anew = fixture.partition.restart_as_follower(EPOCH, leader_start);
+        let anew = tell(
+            &fixture.partition,
+            EPOCH,
+            LeaderAnswer::LogStart(leader_start),
+        );
         anew.expect("moved");
         assert_eq!((log.log_start_offset(), log.log_end_offset()), expected);
         assert_eq!(log.first_hole(), None);

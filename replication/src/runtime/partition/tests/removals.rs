@@ -9,9 +9,11 @@ use highwater_storage::record_batch::{
 use highwater_storage::{BrokerId, LeaderEpoch, LogConfig};
 
 use crate::runtime::leader_endpoint::FetchedRecords;
+use crate::runtime::partition::Outcome;
 use crate::runtime::testing::*;
-use crate::state::follower::FetchPosition;
+use crate::state::follower::{FetchPosition, LeaderAnswer};
 use crate::state::removals::LeaderRemovals;
+use crate::state::steps::FollowerStep;
 
 struct Trio {
     /// By broker id, from 1.
@@ -121,13 +123,12 @@ impl Trio {
             flush_offset: None,
             covers_acks_all: false,
         };
-        let preparation = follower.on_leader_removals(sent, &answer, |_, _| self.is_short_of_space);
-        assert!(preparation.is_none_or(|it| follower.prepare(sent, it).unwrap()));
-        if preparation.is_none_or(|it| it.keeps_answer()) {
-            follower
-                .append_as_follower(sent, &answer, &[], NOW_MS)
-                .unwrap();
-        }
+        let is_short = |_: &_, _| self.is_short_of_space;
+        let outcome = follower.follow(sent, &Ok(answer).into(), Some(&[]), is_short);
+        assert!(matches!(
+            outcome,
+            Ok(Outcome::Appended(_) | Outcome::Prepared)
+        ));
         fetch_offset < log.log_end_offset()
     }
 
@@ -222,10 +223,13 @@ fn a_replica_that_is_elected_in_mid_copy_leads_with_its_old_log_and_the_others_a
         (trio.table(0), trio.has_outdated_files()),
         (before.clone(), false)
     );
-    trio.replicas[1]
-        .partition
-        .truncate_as_follower(LeaderEpoch(trio.epoch), 5)
-        .unwrap();
+    let shorter = LeaderAnswer::LogEnd(5);
+    tell(
+        &trio.replicas[1].partition,
+        LeaderEpoch(trio.epoch),
+        shorter,
+    )
+    .unwrap();
     trio.catch_up(1);
     assert_eq!(trio.table(1), before);
 }
@@ -313,6 +317,7 @@ fn the_old_log_makes_way_for_the_copy_on_a_disk_that_is_nearly_full() {
         1,
         "the space is free without a sweep"
     );
+    trio.fetch(0);
     assert_eq!((trio.table(0).len(), trio.has_outdated_files()), (2, false));
     trio.restart_first();
     trio.catch_up(0);
@@ -434,8 +439,8 @@ fn a_member_of_the_isr_that_copies_anew_keeps_its_old_log_on_a_full_disk() {
             flush_offset: None,
             covers_acks_all: false,
         };
-        let preparation = follower.on_leader_removals(sent, &answer, |_, _| is_full);
-        preparation.is_none_or(|it| follower.prepare(sent, it).unwrap())
+        let outcome = follower.follow(sent, &Ok(answer).into(), Some(&[]), |_, _| is_full);
+        outcome.unwrap() != Outcome::Left(FollowerStep::BackOff)
     };
     let restored = LeaderRemovals::with_restored(None, Some(5));
     assert!(may_go_on(restored, true));

@@ -82,10 +82,10 @@ impl Log {
             return Ok(());
         }
         self.sync_segments_if(|log| log.unflushed_offsets() > 0)?;
-        let _call = self.begin_call();
         // Keeps the directory from moving.
-        let _flushing = self.flushing.lock();
+        let _flushing = self.lock_for_awaited_flush();
         if self.store_evidence() {
+            let _call = self.begin_call();
             self.sync_dir()?;
         }
         Ok(())
@@ -101,6 +101,7 @@ impl Log {
         {
             return false;
         }
+        let _call = self.begin_call();
         let stored = file.store(&self.location().dir).inspect_err(|error| {
             tracing::warn!(
                 topic_partition = %self.topic_partition, %error,

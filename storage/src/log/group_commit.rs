@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering::SeqCst;
 
 use highwater_types::DiskState;
+use parking_lot::MutexGuard;
 
 use super::Log;
 use crate::checkpoint::SyncedPath;
@@ -77,10 +78,17 @@ impl Log {
         self.active_segment()?.use_briefly(flush)
     }
 
+    /// Takes the flushing lock for a flush that somebody waits for. The watchdog sees the wait for another flush, but
+    /// not that for the writer lock: a truncation holds it over many syncs, and an append is watched anyway.
+    pub(super) fn lock_for_awaited_flush(&self) -> MutexGuard<'_, ()> {
+        drop(self.writer.lock());
+        let _call = self.begin_call();
+        self.flushing.lock()
+    }
+
     pub(super) fn sync_segments_if(&self, is_due: fn(&Self) -> bool) -> Result<(), StorageError> {
         self.location().log_dir.sync_copied_logs()?;
-        let call = self.begin_call();
-        let _flushing = self.flushing.lock();
+        let _flushing = self.lock_for_awaited_flush();
         if !is_due(self) {
             return Ok(());
         }
@@ -89,7 +97,7 @@ impl Log {
         let (segments, end_offset) = (self.segments.load_full(), self.log_end_offset());
         let (active, synced) = (self.active_segment()?, self.syncs.synced_place());
         let (last_batch, position) = (writer.last_batch, active.size());
-        drop((writer, call));
+        drop(writer);
         let last_batch = last_batch.filter(|_| position > 0);
         let end = last_batch.map(|last| Place::behind(&last, active.base_offset(), position));
         let end = end.or((end_offset == 0).then_some(Place::FIRST));

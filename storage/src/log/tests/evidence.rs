@@ -143,3 +143,25 @@ fn a_torn_end_keeps_the_evidence_and_an_unwritten_sector_only_a_whole_log() {
     let sector = after_damage(|bytes, _| bytes[8192..8704].fill(0));
     assert_eq!(sector, (false, true));
 }
+
+#[test]
+fn a_flush_that_waits_for_a_truncation_is_no_sign_of_a_hung_disk() {
+    let fixture = Fixture::new(small_segments());
+    let log = fixture.open();
+    append(&log, &batch(0, 10)).unwrap();
+    log.set_in_isr(true);
+    log.cover_all();
+    let calls = &log.location().log_dir.calls;
+    for flush in [Log::flush_owed, Log::flush_evidence] {
+        std::thread::scope(|scope| {
+            // A truncation holds it over many syncs.
+            let _writer = log.writer.lock();
+            scope.spawn(|| flush(&log).unwrap());
+            for _ in 0..50 {
+                assert_eq!(calls.look(1), None);
+                std::thread::sleep(std::time::Duration::from_millis(1));
+            }
+        });
+    }
+    assert!(log.has_evidence());
+}

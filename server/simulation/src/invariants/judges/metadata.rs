@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use highwater_replication::cluster::image::PartitionImage;
 use highwater_replication::cluster::{ClusterDelta, ClusterImage};
 
 use crate::verdict::{Verdict, ensure};
@@ -120,7 +121,7 @@ fn check_epochs(earlier: &ClusterImage, later: &ClusterImage) -> Verdict {
         for (index, old) in (0..).zip(&topic.partitions) {
             let new = next.partition(index);
             ensure!(
-                new.is_some_and(|new| new == old
+                new.is_some_and(|new| is_same_state(old, new)
                     || (new.partition_epoch > old.partition_epoch
                         && new.leader_epoch >= old.leader_epoch)),
                 "epochs-grow",
@@ -130,4 +131,13 @@ fn check_epochs(earlier: &ClusterImage, later: &ClusterImage) -> Verdict {
         }
     }
     Ok(())
+}
+
+/// A ClearElrRecord raises no partition epoch if it clears only the crashed replicas, which Apache Kafka does not know.
+fn is_same_state(old: &PartitionImage, new: &PartitionImage) -> bool {
+    let cleared = || PartitionImage {
+        crashed_elr: Vec::new(),
+        ..old.clone()
+    };
+    new == old || *new == cleared()
 }

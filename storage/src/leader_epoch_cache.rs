@@ -68,7 +68,7 @@ pub(crate) struct LeaderEpochCache {
     pub(crate) unconfirmed: Option<Unconfirmed>,
     /// The entries ascend, so they cannot have the epochs of the batches before one whose epoch is lower, as in a log
     /// that has come from another cluster. This is the last such offset that is known.
-    pub(crate) unchecked_below: i64,
+    pub(crate) unchecked_end: i64,
 }
 
 impl LeaderEpochCache {
@@ -85,7 +85,7 @@ impl LeaderEpochCache {
             has_starts_in_gaps: false,
             was_sealed: false,
             unconfirmed: None,
-            unchecked_below: 0,
+            unchecked_end: 0,
         };
         match read_leader_epochs(partition_dir) {
             Ok(LeaderEpochs { entries, is_sealed }) => {
@@ -175,7 +175,7 @@ impl LeaderEpochCache {
             let mut earlier = self.entries.iter().rev();
             let last_with_records = earlier.find(|it| it.start_offset < start_offset);
             if last_with_records.is_some_and(|it| it.epoch > epoch.0) {
-                self.unchecked_below = start_offset;
+                self.unchecked_end = start_offset;
             }
             let known = self
                 .entries
@@ -196,7 +196,7 @@ impl LeaderEpochCache {
 
     /// Drops the epochs that begin at `end_offset` or later.
     pub(crate) fn truncate_from_end(&mut self, end_offset: i64) {
-        self.unchecked_below = self.unchecked_below.min(end_offset);
+        self.unchecked_end = self.unchecked_end.min(end_offset);
         self.unconfirmed
             .take_if(|it| it.entry.start_offset >= end_offset);
         let keep = self
@@ -247,7 +247,7 @@ impl LeaderEpochCache {
     pub(crate) fn clear(&mut self) {
         self.file_is_stale |= self.last_deleted.take().is_some() || !self.entries.is_empty();
         self.entries.clear();
-        (self.unchecked_below, self.unconfirmed) = (0, None);
+        (self.unchecked_end, self.unconfirmed) = (0, None);
     }
 
     /// Drops the epochs outside a log that spans `start_offset` to `end_offset`. The file may keep them until the next
@@ -356,7 +356,7 @@ impl LeaderEpochCache {
     /// The epoch that the batch at `offset` must have, if that is known.
     pub(crate) fn epoch_to_check(&self, offset: i64) -> Option<i32> {
         let epoch = self.epoch_for_offset(offset)?;
-        (offset >= self.unchecked_below).then_some(epoch.0)
+        (offset >= self.unchecked_end).then_some(epoch.0)
     }
 
     /// The epoch that `offset` lies in.

@@ -49,8 +49,8 @@ impl LogSummary for Log {
         Log::removals(self)
     }
 
-    fn clean_below(&self) -> i64 {
-        Log::clean_below(self)
+    fn cleaner_offset(&self) -> i64 {
+        Log::cleaner_offset(self)
     }
 
     fn whole_from(&self) -> i64 {

@@ -79,7 +79,7 @@ impl Damaged {
 struct Attempts {
     tries: Tries,
     /// How far other replicas have read their logs.
-    readable_below: BTreeMap<BrokerId, i64>,
+    readable_end: BTreeMap<BrokerId, i64>,
 }
 
 /// Has a follower ask its leader anew, since a fetch session does not mention a partition in which nothing happens.
@@ -280,7 +280,7 @@ impl Repairer {
                     }
                 }
                 RepairStep::CheckReadable(broker) => {
-                    let offset = attempts.readable_below.entry(broker).or_default();
+                    let offset = attempts.readable_end.entry(broker).or_default();
                     if self.is_readable_on(broker, topic_id, log, offset).await {
                         attempt.on_readable(broker);
                     }
@@ -343,10 +343,10 @@ impl Repairer {
         log: &Arc<Log>,
         offsets: &Range<i64>,
     ) -> Result<Result<(), Copies>, StorageError> {
-        let removed_below = log.removals().below;
-        let own = (log.was_compacted() || removed_below > 0).then(|| Compacted {
-            clean_below: log.clean_below(),
-            removed_below,
+        let removed_end = log.removals().removed_end;
+        let own = (log.was_compacted() || removed_end > 0).then(|| Compacted {
+            cleaner_offset: log.cleaner_offset(),
+            removed_end,
         });
         let mut patch = Patch::new(offsets, log.log_start_offset(), own);
         while let Some(offset) = patch.next_offset() {
@@ -360,8 +360,9 @@ impl Repairer {
         }
         if let Some(told) = patch.inherited() {
             let (offsets, whole_from) = (offsets.clone(), told.whole_from.unwrap_or(0));
-            let prepare =
-                move |log: &Log| log.prepare_for_compacted_copy(&offsets, told.below, whole_from);
+            let prepare = move |log: &Log| {
+                log.prepare_for_compacted_copy(&offsets, told.removed_end, whole_from)
+            };
             if !on_disk(log, prepare).await? {
                 patch.on_not_inherited();
             }

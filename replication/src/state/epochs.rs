@@ -47,7 +47,7 @@ impl LogSummary for Epochs {
 pub(super) struct Lacking {
     pub(super) epochs: Epochs,
     pub(super) defects: Defects,
-    pub(super) clean_below: i64,
+    pub(super) cleaner_offset: i64,
     pub(super) outdated: Option<Arc<OutdatedLog>>,
 }
 
@@ -57,7 +57,7 @@ impl Lacking {
         Self {
             epochs: Epochs(vec![(2, 0), (4, 10)], 12, 20),
             defects: Defects::default(),
-            clean_below: 0,
+            cleaner_offset: 0,
             outdated: None,
         }
     }
@@ -75,7 +75,7 @@ impl Lacking {
     /// An unfinished copy, beside an outdated log of epoch 3 that ends at `end_offset`.
     pub(super) fn copying(end_offset: i64) -> Self {
         let mut old = OutdatedLog::default();
-        (old.end_offset, old.needed_below) = (end_offset, end_offset);
+        (old.end_offset, old.replacement_offset) = (end_offset, end_offset);
         old.epochs.push((LeaderEpoch(3), 0));
         Self {
             outdated: Some(Arc::new(old)),
@@ -111,8 +111,8 @@ impl LogSummary for Lacking {
         self.defects.clone()
     }
 
-    fn clean_below(&self) -> i64 {
-        self.clean_below
+    fn cleaner_offset(&self) -> i64 {
+        self.cleaner_offset
     }
 
     fn outdated_log(&self) -> Option<Arc<OutdatedLog>> {

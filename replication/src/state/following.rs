@@ -101,18 +101,18 @@ pub fn next_step(
 
 fn truncate(cut: Truncation, log: &impl LogSummary) -> FollowerStep {
     let (offsets, offset) = (log.offsets(), cut.offset);
-    let compacted_below = log.clean_below().max(log.removals().below);
+    let compacted_end = log.cleaner_offset().max(log.removals().removed_end);
     let mut changes = vec![LogChange::Truncate(cut)];
-    if offsets.log_start_offset < offset && offset < compacted_below.min(offsets.log_end_offset) {
+    if offsets.log_start_offset < offset && offset < compacted_end.min(offsets.log_end_offset) {
         // An earlier outdated log may reach beyond the divergence.
         changes.push(LogChange::SetAsideOutdatedLog);
         changes.push(LogChange::CopyAnew {
             cause: CopyCause::CutCompacted {
                 offset,
-                compacted_below,
+                compacted_end,
             },
             start_offset: offsets.log_start_offset,
-            needed_below: offsets.log_start_offset,
+            replacement_offset: offsets.log_start_offset,
         });
     }
     FollowerStep::Reposition(changes)
@@ -241,17 +241,18 @@ impl<B: FetchedBatches, L: LogSummary, R: Replica> Records<'_, B, L, R> {
     }
 
     fn told_whole_from(&self) -> i64 {
-        (self.removals.whole_from.unwrap_or(0)).max(self.removals.compacted_below())
+        (self.removals.whole_from.unwrap_or(0)).max(self.removals.compacted_end())
     }
 
     fn change_for_removals(&self) -> Option<LogChange> {
         let (leader, start_offset) = (self.removals, self.leader.log_start_offset);
         if let Some(hole) = &self.hole {
             // What the leader lacks in the hole may be a tombstone that this log needs.
-            let cause = CopyCause::MissedRemovals(leader.below);
-            return (hole.start < leader.below).then(|| leader.copy_anew(cause, start_offset));
+            let cause = CopyCause::MissedRemovals(leader.removed_end);
+            return (hole.start < leader.removed_end)
+                .then(|| leader.copy_anew(cause, start_offset));
         }
-        let is_in_compacted_part = self.sent.fetch_offset < leader.compacted_below();
+        let is_in_compacted_part = self.sent.fetch_offset < leader.compacted_end();
         let own = OwnLog {
             start_offset: self.log.offsets().log_start_offset,
             end_offset: self.sent.fetch_offset,
@@ -300,12 +301,12 @@ impl<B: FetchedBatches, L: LogSummary, R: Replica> Records<'_, B, L, R> {
         let last = self.batches.spans().last();
         outdated_change(NewCopy {
             next_end_offset: last.map_or(self.sent.fetch_offset, |it| it.offsets.end),
-            committed: (self.leader.high_watermark).max(self.removals.compacted_below()),
+            committed: (self.leader.high_watermark).max(self.removals.compacted_end()),
             // An earlier leader may have compacted further.
             whole_from: (self.removals.whole_from)
                 .map(|_| self.told_whole_from().max(self.log.whole_from())),
             outdated_end_offset: old.end_offset,
-            needed_below: old.needed_below,
+            replacement_offset: old.replacement_offset,
             is_short_of_space: self.replica.is_short_of_space(self.batches.size_in_bytes()),
         })
     }

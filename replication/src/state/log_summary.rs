@@ -32,7 +32,7 @@ pub trait LogSummary: FollowerLog {
     }
 
     /// The records below this offset have displaced all earlier ones of their keys.
-    fn clean_below(&self) -> i64 {
+    fn cleaner_offset(&self) -> i64 {
         0
     }
 

@@ -18,12 +18,12 @@ const LAGS_OF_PATIENCE: i64 = 10;
 /// What a leader says about the log from which it has read a follower's records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaderRemovals {
-    /// See [`Removals::below`].
-    pub(crate) below: i64,
+    /// See [`Removals::removed_end`].
+    pub(crate) removed_end: i64,
     /// See [`Removals::version`].
     pub(crate) version: u64,
     /// The records below this offset have displaced all earlier ones of their keys.
-    pub(crate) clean_below: i64,
+    pub(crate) cleaner_offset: i64,
     /// No replica is to remove a tombstone or marker from this offset on.
     pub(crate) limit: i64,
     /// A copy that reaches this offset is a whole table. `None` from Apache Kafka.
@@ -35,9 +35,9 @@ pub struct LeaderRemovals {
 impl LeaderRemovals {
     /// What holds for a leader that says nothing: its log is not compacted, or it does not know the field.
     pub(crate) const NONE: Self = Self {
-        below: 0,
+        removed_end: 0,
         version: Removals::NO_VERSION,
-        clean_below: 0,
+        cleaner_offset: 0,
         limit: i64::MAX,
         whole_from: None,
         restored_offset: None,
@@ -46,9 +46,9 @@ impl LeaderRemovals {
     /// The value of `REMOVALS_TAG`.
     pub fn encode(&self) -> Vec<u8> {
         let fields = [
-            self.below,
+            self.removed_end,
             self.version as i64,
-            self.clean_below,
+            self.cleaner_offset,
             self.limit,
         ];
         let fields = fields
@@ -63,9 +63,9 @@ impl LeaderRemovals {
         let field =
             |index: usize| Some(i64::from_be_bytes(*bytes.get(8 * index..)?.first_chunk()?));
         Some(Self {
-            below: field(0)?,
+            removed_end: field(0)?,
             version: field(1)? as u64,
-            clean_below: field(2)?,
+            cleaner_offset: field(2)?,
             limit: field(3)?,
             whole_from: Some(field(4)?),
             restored_offset: field(5),
@@ -86,13 +86,13 @@ impl LeaderRemovals {
     }
 
     /// The offset up to which the leader has certainly compacted, and so committed.
-    pub(crate) fn compacted_below(&self) -> i64 {
-        self.below.max(self.clean_below)
+    pub(crate) fn compacted_end(&self) -> i64 {
+        self.removed_end.max(self.cleaner_offset)
     }
 
     /// Whether the leader is in the middle of a removal, for which a follower whose log ends at `end_offset` waits.
     pub(crate) fn is_changing_beyond(&self, end_offset: i64) -> bool {
-        end_offset < self.below && self.version == Removals::NO_VERSION
+        end_offset < self.removed_end && self.version == Removals::NO_VERSION
     }
 
     /// A whole copy of this leader's log, which starts at `start_offset`.
@@ -100,7 +100,7 @@ impl LeaderRemovals {
         LogChange::CopyAnew {
             cause,
             start_offset,
-            needed_below: self.compacted_below(),
+            replacement_offset: self.compacted_end(),
         }
     }
 }
@@ -122,20 +122,25 @@ pub(crate) fn removal_change(
     leader: LeaderRemovals,
     leader_start_offset: i64,
 ) -> Option<LogChange> {
-    let is_behind = own.end_offset < leader.below;
-    let anew = || leader.copy_anew(CopyCause::MissedRemovals(leader.below), leader_start_offset);
+    let is_behind = own.end_offset < leader.removed_end;
+    let anew = || {
+        leader.copy_anew(
+            CopyCause::MissedRemovals(leader.removed_end),
+            leader_start_offset,
+        )
+    };
     let is_empty = own.start_offset >= own.end_offset && own.first_undecided_offset.is_none();
     let earlier = own.removals.source;
     let same =
         earlier.filter(|it| it.version == leader.version && it.from_offset <= own.end_offset);
-    let own_clean_below = match earlier {
+    let own_cleaner_offset = match earlier {
         _ if is_empty => i64::MAX,
-        Some(source) => source.clean_below,
+        Some(source) => source.cleaner_offset,
         None => 0,
     };
     if is_behind && same.is_none() {
         match own.first_undecided_offset {
-            _ if own_clean_below < leader.below => return Some(anew()),
+            _ if own_cleaner_offset < leader.removed_end => return Some(anew()),
             Some(offset) if offset > own.start_offset => {
                 return Some(LogChange::StepBack(offset));
             }
@@ -146,18 +151,23 @@ pub(crate) fn removal_change(
     let source = CopySource {
         version: leader.version,
         from_offset: same.map_or(own.end_offset, |it| it.from_offset),
-        clean_below: (same.map_or(own_clean_below, |it| it.clean_below)).min(leader.clean_below),
+        cleaner_offset: (same.map_or(own_cleaner_offset, |it| it.cleaner_offset))
+            .min(leader.cleaner_offset),
     };
     // A source outlasts its copy, since a power cut can take the log back.
-    let is_useful = same.is_some() || is_behind || own.end_offset < source.clean_below;
+    let is_useful = same.is_some() || is_behind || own.end_offset < source.cleaner_offset;
     let source = is_useful.then_some(source);
-    let below = if is_behind {
-        leader.below
+    let removed_end = if is_behind {
+        leader.removed_end
     } else {
-        own.removals.below.min(own.end_offset)
+        own.removals.removed_end.min(own.end_offset)
     };
-    ((below, source) != (own.removals.below, earlier))
-        .then_some(LogChange::NoteRemovals { below, source })
+    ((removed_end, source) != (own.removals.removed_end, earlier)).then_some(
+        LogChange::NoteRemovals {
+            removed_end,
+            source,
+        },
+    )
 }
 
 /// A new copy of a log, beside which the outdated log is kept, and the leader's answer that continues it.
@@ -171,7 +181,7 @@ pub(crate) struct NewCopy {
     pub(crate) whole_from: Option<i64>,
     pub(crate) outdated_end_offset: i64,
     /// The copy replaces the outdated log on reaching this offset.
-    pub(crate) needed_below: i64,
+    pub(crate) replacement_offset: i64,
     pub(crate) is_short_of_space: bool,
 }
 
@@ -185,11 +195,12 @@ pub(crate) fn outdated_change(copy: NewCopy) -> Option<LogChange> {
         return Some(LogChange::DeleteOutdatedLog);
     }
     let whole_from = copy.whole_from.unwrap_or(copy.committed);
-    let needed_below = whole_from.clamp(copy.outdated_end_offset, copy.committed);
+    let replacement_offset = whole_from.clamp(copy.outdated_end_offset, copy.committed);
     // Each change is synced, so the offset rises only when the copy is about to reach it.
-    let is_too_near = copy.needed_below < needed_below && copy.needed_below <= copy.next_end_offset;
-    (is_too_near || needed_below < copy.needed_below)
-        .then_some(LogChange::KeepOutdatedLogUntil(needed_below))
+    let is_too_near = copy.replacement_offset < replacement_offset
+        && copy.replacement_offset <= copy.next_end_offset;
+    (is_too_near || replacement_offset < copy.replacement_offset)
+        .then_some(LogChange::KeepOutdatedLogUntil(replacement_offset))
 }
 
 /// A follower outside the ISR, as its leader sees it. Members need no wait: they have all that is committed.
@@ -207,7 +218,7 @@ pub(crate) struct WaitInput {
     pub(crate) replica_lag_time_max_ms: i64,
     pub(crate) delete_retention_ms: i64,
     pub(crate) log_end_offset: i64,
-    pub(crate) removed_below: i64,
+    pub(crate) removed_end: i64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -258,11 +269,7 @@ impl RemovalWait {
             self.0.push(progress);
         }
         // Any removal changes the version, on which a follower relies until it has passed the earlier removals.
-        if limit < input.removed_below {
-            0
-        } else {
-            limit
-        }
+        if limit < input.removed_end { 0 } else { limit }
     }
 }
 

@@ -285,9 +285,9 @@ impl Patch {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Compacted {
     /// The records below have displaced all earlier ones of their keys.
-    pub(crate) clean_below: i64,
+    pub(crate) cleaner_offset: i64,
     /// No tombstone or marker is missing from here on.
-    pub(crate) removed_below: i64,
+    pub(crate) removed_end: i64,
 }
 
 /// How the log of a replica that tells `other` of its removals relates to this one, up to `end_offset`. `None` stands
@@ -304,9 +304,9 @@ fn patch_source(
     };
     // Otherwise the copy could bring back an aborted record, or one whose tombstone this log has removed.
     let has_nothing_more =
-        other.clean_below >= own.clean_below.min(end_offset).max(own.removed_below);
+        other.cleaner_offset >= own.cleaner_offset.min(end_offset).max(own.removed_end);
     // Otherwise it could lack the tombstone for a record that this log still has.
-    let lacks_nothing = own.clean_below >= other.below.min(end_offset);
+    let lacks_nothing = own.cleaner_offset >= other.removed_end.min(end_offset);
     if has_nothing_more && lacks_nothing {
         PatchSource::CompactedAlike
     } else {
@@ -444,15 +444,15 @@ mod tests {
             ((500, 300), (299, 0), PatchSource::Unknown),
             ((50, 0), (500, 60), PatchSource::Unknown),
         ] {
-            let (clean_below, removed_below) = own;
+            let (cleaner_offset, removed_end) = own;
             let told = LeaderRemovals {
-                clean_below: other.0,
-                below: other.1,
+                cleaner_offset: other.0,
+                removed_end: other.1,
                 ..LeaderRemovals::NONE
             };
             let compacted = Some(Compacted {
-                clean_below,
-                removed_below,
+                cleaner_offset,
+                removed_end,
             });
             assert_eq!(
                 patch_source(compacted, Some(told), 100),

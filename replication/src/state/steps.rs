@@ -69,7 +69,7 @@ pub enum LogChange {
     StepBack(i64),
     /// Store that the log is about to lack the tombstones and markers that the leader lacks.
     NoteRemovals {
-        below: i64,
+        removed_end: i64,
         source: Option<CopySource>,
     },
     /// Store that the log is a whole table only once it reaches this offset.
@@ -80,7 +80,7 @@ pub enum LogChange {
         /// Where the copy starts, unless the log starts later.
         start_offset: i64,
         /// The copy replaces the outdated log on reaching this offset, and the end of that.
-        needed_below: i64,
+        replacement_offset: i64,
     },
     /// Store that the copy replaces the outdated log on reaching this offset.
     KeepOutdatedLogUntil(i64),
@@ -96,7 +96,7 @@ pub enum CopyCause {
     /// It may have records whose tombstones or markers the leader has removed below this offset.
     MissedRemovals(i64),
     /// A truncation has taken records away that have displaced earlier ones here. The leader may still have those.
-    CutCompacted { offset: i64, compacted_below: i64 },
+    CutCompacted { offset: i64, compacted_end: i64 },
     /// It has damage that the leader's batches do not fit.
     Damage,
     /// The leader has its real batch again at this offset. The log is copied only if it has a stand-in marker there.

@@ -23,9 +23,9 @@ pub(super) const AMPLE_BYTES: u64 = 4 * RESERVE_BYTES as u64;
 
 /// A shared flag that says whether the disk takes writes, for threads that must not wait for I/O.
 #[derive(Debug, Clone)]
-pub(super) struct Room(Arc<AtomicBool>);
+pub(super) struct Writability(Arc<AtomicBool>);
 
-impl Room {
+impl Writability {
     /// Whether the metadata disk was last found to take writes. Does no I/O.
     pub(super) fn get(&self) -> bool {
         self.0.load(Ordering::Relaxed)
@@ -44,7 +44,7 @@ pub struct Reserve {
     is_held: bool,
     /// The file has zeros, as earlier releases wrote it, which take no space on a file system that compresses.
     is_compressible: bool,
-    room: Room,
+    room: Writability,
 }
 
 impl Reserve {
@@ -64,7 +64,7 @@ impl Reserve {
         let mut head = [1; 16];
         let read = fs::open(&path).and_then(|file| fs::read_exact_at(&file, &mut head, 0));
         let is_compressible = read.is_ok() && head == [0; 16];
-        let room = Room(Arc::new(AtomicBool::new(true)));
+        let room = Writability(Arc::new(AtomicBool::new(true)));
         Self {
             path,
             is_held,
@@ -75,7 +75,7 @@ impl Reserve {
 
     /// A handle on the shared flag that says whether the metadata disk takes writes. It is cleared when a write finds
     /// the disk full.
-    pub(super) fn room(&self) -> Room {
+    pub(super) fn room(&self) -> Writability {
         self.room.clone()
     }
 

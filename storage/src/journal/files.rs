@@ -58,7 +58,7 @@ pub(super) struct FullFile {
 
 /// Whether a round counts towards the size at which its file is full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Room {
+pub(super) enum RoundKind {
     Counted,
     /// For what a release carries over, which would otherwise fill the next file, and call for the next release.
     Extra,
@@ -131,7 +131,7 @@ impl Files {
     pub(super) fn write_round<'a>(
         &mut self,
         log_dir: &LogDir,
-        (number, room): (u64, Room),
+        (number, room): (u64, RoundKind),
         entries: impl Iterator<Item = (&'a TopicPartition, Entry<&'a Tail>)>,
     ) -> Result<(), StorageError> {
         log_dir.check_not_gone()?;
@@ -141,7 +141,7 @@ impl Files {
             None => OpenFile::begin(log_dir, None)?,
         };
         let round = encode_round(file.id, self.numbers, entries);
-        if room == Room::Extra {
+        if room == RoundKind::Extra {
             file.max_bytes += round.len() as u64;
         }
         let written = file.write(log_dir, round);

@@ -32,7 +32,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use erasure::Copied;
-use files::{Files, Room};
+use files::{Files, RoundKind};
 use format::{Contents, Entry, Synced};
 pub(crate) use format::{Place, Tail};
 use parking_lot::Mutex;
@@ -218,7 +218,7 @@ impl Journal {
             return Ok(true);
         }
         let entries = waiting.iter().map(|it| (it.name(), Entry::Tail(it.tail())));
-        match self.write(&mut files, log_dir, (number, Room::Counted), entries) {
+        match self.write(&mut files, log_dir, (number, RoundKind::Counted), entries) {
             Err(error) if error.is_shortage() => Ok(false),
             written => written.map(|()| true),
         }
@@ -228,7 +228,7 @@ impl Journal {
         &self,
         files: &mut Files,
         log_dir: &LogDir,
-        round: (u64, Room),
+        round: (u64, RoundKind),
         entries: impl Iterator<Item = (&'a TopicPartition, Entry<&'a Tail>)>,
     ) -> Result<(), StorageError> {
         let full = files.full.len();
@@ -260,7 +260,7 @@ impl Journal {
         let mut files = self.files.lock();
         let number = files.next_round();
         let entries = names.iter().map(|name| (*name, Entry::Cut(offset)));
-        self.write(&mut files, log_dir, (number, Room::Counted), entries)?;
+        self.write(&mut files, log_dir, (number, RoundKind::Counted), entries)?;
         let mut logs = self.logs.lock();
         for name in names {
             if let Some(held) = logs.get_mut(name) {

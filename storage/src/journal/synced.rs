@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::files::{Files, Room};
+use super::files::{Files, RoundKind};
 use super::format::{Entry, Synced};
 use super::{Held, Journal, Journaled, Owner};
 use crate::log_dir::LogDir;
@@ -54,7 +54,7 @@ impl Journal {
             }
         }
         drop(all);
-        self.write_synced(&mut files, log_dir, (number, Room::Counted), &entries);
+        self.write_synced(&mut files, log_dir, (number, RoundKind::Counted), &entries);
     }
 
     /// Writes again what only the rounds up to `last_round` say, whose tails are in synced segments by now.
@@ -72,7 +72,7 @@ impl Journal {
                 entries.push((name.clone(), synced));
             }
         }
-        self.write_synced(&mut files, log_dir, (number, Room::Extra), &entries);
+        self.write_synced(&mut files, log_dir, (number, RoundKind::Extra), &entries);
     }
 
     /// An error is only logged, and the entries are given up: no record depends on them, and a full disk needs the release.
@@ -80,7 +80,7 @@ impl Journal {
         &self,
         files: &mut Files,
         log_dir: &LogDir,
-        round: (u64, Room),
+        round: (u64, RoundKind),
         entries: &[(TopicPartition, Synced)],
     ) {
         let encoded = (entries.iter()).map(|(name, synced)| (name, Entry::Synced(*synced)));

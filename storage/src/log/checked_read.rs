@@ -89,7 +89,7 @@ impl Log {
         let size = segment.size();
         let expected = Expected {
             end_offset: segments.end_offset_of(index, self.log_end_offset()),
-            skim_below: offset,
+            skim_end: offset,
             epoch_at: &|offset| self.epoch_to_check(offset),
         };
         let map = segment.map(size)?;

@@ -19,10 +19,14 @@ impl Log {
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn set_removals(&self, below: i64, source: Option<CopySource>) -> Result<(), StorageError> {
+    pub fn set_removals(
+        &self,
+        removed_end: i64,
+        source: Option<CopySource>,
+    ) -> Result<(), StorageError> {
         let _rewriting = self.rewriting.lock();
         self.check_open()?;
-        (self.history.removals).set(&self.dir(), below, source, self.log_end_offset())
+        (self.history.removals).set(&self.dir(), removed_end, source, self.log_end_offset())
     }
 
     /// The offset from which compaction keeps tombstones and markers even if they have expired.
@@ -35,7 +39,7 @@ impl Log {
     }
 
     /// The cleaner's checkpoint: the records below it have displaced all earlier ones of their keys.
-    pub fn clean_below(&self) -> i64 {
+    pub fn cleaner_offset(&self) -> i64 {
         let checkpoint = &self.location.load().log_dir.cleaner_offsets;
         checkpoint.get(&self.topic_partition).unwrap_or(0)
     }

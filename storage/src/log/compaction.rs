@@ -150,7 +150,7 @@ impl Log {
             truncations: dirty.truncations,
             first_uncleanable_offset: dirty.first_uncleanable_offset,
             removal_limit,
-            removed_below: None,
+            removed_end: None,
             config: &config,
             rules,
             transactions: TransactionFilter::default(),
@@ -298,7 +298,7 @@ struct Pass<'a> {
     /// The lowest [`Log::removal_limit`] since the pass began.
     removal_limit: i64,
     /// The offset after the last tombstone or marker that has expired in the present group.
-    removed_below: Option<i64>,
+    removed_end: Option<i64>,
     config: &'a LogConfig,
     rules: CompactionRules,
     transactions: TransactionFilter,
@@ -323,7 +323,7 @@ impl Pass<'_> {
             // A record may only go once the one that replaces it is on disk.
             self.log.flush_below(self.map.latest_offset() + 1)?;
             self.log
-                .swap(&new, group, self.truncations, self.removed_below.take())
+                .swap(&new, group, self.truncations, self.removed_end.take())
         });
         result.inspect_err(|_| self.log.remove_cleaned(&new))
     }
@@ -370,7 +370,7 @@ impl Pass<'_> {
                     && compacted != CompactedBatch::Kept
                     && header.base_offset < self.first_uncleanable_offset
                 {
-                    self.removed_below = Some(header.next_offset());
+                    self.removed_end = Some(header.next_offset());
                 }
                 match compacted {
                     _ if header.base_offset >= self.first_uncleanable_offset => output.push(bytes),

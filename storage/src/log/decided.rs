@@ -37,6 +37,6 @@ impl Log {
     /// Whether the transaction indexes have every abort among `offsets`.
     pub(super) fn knows_aborts_in(&self, offsets: &Range<i64>) -> bool {
         let undecided = self.defects.undecided.load();
-        (undecided.as_ref()).is_none_or(|it| offsets.end <= it.due.aborts_known_below)
+        (undecided.as_ref()).is_none_or(|it| offsets.end <= it.due.known_aborts_end)
     }
 }

@@ -37,14 +37,14 @@ pub(super) fn end_compacted_transactions(
         .first()
         .map_or(end_offset, |first| first.base_offset());
     // Where the latest gap ends.
-    let mut compacted_below = i64::MIN;
+    let mut compacted_end = i64::MIN;
     for segment in walked {
         let visit = |header: &BatchHeader, _: &[u8]| {
             if header.base_offset >= end_offset {
                 return;
             }
             if header.base_offset > next_offset || header.records_count == 0 {
-                compacted_below = header.base_offset + i64::from(header.records_count == 0);
+                compacted_end = header.base_offset + i64::from(header.records_count == 0);
             }
             next_offset = header.next_offset();
             let id = header.producer_id;
@@ -62,7 +62,7 @@ pub(super) fn end_compacted_transactions(
                 // A batch of this transaction keeps its marker in the log; a later one may be of the next.
                 header.base_offset < snapshot_offset
             };
-            if !is_ended_by_replay && compacted_below > first_offset {
+            if !is_ended_by_replay && compacted_end > first_offset {
                 producers.forget_transaction(id);
             }
         };
@@ -72,7 +72,7 @@ pub(super) fn end_compacted_transactions(
         }
     }
     for (producer_id, first_offset) in doubtful {
-        if compacted_below > first_offset || next_offset < end_offset {
+        if compacted_end > first_offset || next_offset < end_offset {
             producers.forget_transaction(producer_id);
         }
     }

@@ -30,7 +30,7 @@ pub(super) struct EpochCheck<'a> {
     pub(super) start_offset: i64,
     pub(super) end_offset: i64,
     /// The checkpoint was on disk with the epochs of all batches below this offset.
-    pub(super) written_below: i64,
+    pub(super) written_end: i64,
 }
 
 impl EpochCheck<'_> {
@@ -144,7 +144,7 @@ impl EpochCheck<'_> {
         let listed = epochs.epoch_for_offset(last.last_offset());
         Ok(listed < Some(LeaderEpoch(last.partition_leader_epoch))
             || (offset == self.end_offset
-                && (self.written_below < offset
+                && (self.written_end < offset
                     || self
                         .batch_from(self.start_offset)?
                         .as_ref()
@@ -162,7 +162,7 @@ impl EpochCheck<'_> {
             let segment = &self.segments.as_slice()[index];
             let expected = Expected {
                 end_offset: self.segments.end_offset_of(index, self.end_offset),
-                skim_below: offset - 1,
+                skim_end: offset - 1,
                 epoch_at: &epoch_at,
             };
             let map = segment.map(segment.size())?;
@@ -174,7 +174,7 @@ impl EpochCheck<'_> {
                 let offsets = batches.pass(&fault).offsets;
                 let may_be_new = |epoch| {
                     epoch >= epoch_at(offsets.start - 1).unwrap_or(0)
-                        && self.written_below < offsets.end
+                        && self.written_end < offsets.end
                 };
                 let is_new_epoch = offsets.end == self.end_offset
                     && matches!(fault, Fault::Epoch(epoch) if may_be_new(epoch));
@@ -350,7 +350,7 @@ impl Log {
             segments: &segments,
             start_offset: self.log_start_offset(),
             end_offset,
-            written_below: end_offset,
+            written_end: end_offset,
         };
         let found = self.epochs.read().entries().to_vec();
         let mut entries = check.rebuild(&found)?;
@@ -364,10 +364,10 @@ impl Log {
                     .iter()
                     .filter(|it| it.start_offset >= end_offset),
             );
-            let unchecked_below = epochs.unchecked_below.max(offsets.end);
+            let unchecked_end = epochs.unchecked_end.max(offsets.end);
             replace_entries(&mut epochs, entries);
             epochs.truncate_from_start(check.start_offset);
-            epochs.unchecked_below = epochs.unchecked_below.max(unchecked_below);
+            epochs.unchecked_end = epochs.unchecked_end.max(unchecked_end);
         }
         tracing::warn!(
             topic_partition = %self.topic_partition, first_offset = offsets.start, next_offset = offsets.end,

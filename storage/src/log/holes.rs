@@ -33,11 +33,11 @@ use crate::types::TopicPartition;
 
 /// What tells, besides its segments, which offsets a log should have.
 #[derive(Debug, Default)]
-pub(super) struct Evidence {
+pub(super) struct HoleSigns {
     /// The gaps that compaction has left, if they are known.
     pub(super) gaps: Option<Gaps>,
     /// If `gaps` is not known, any gap after a segment that begins below this offset is put down to compaction.
-    pub(super) compacted_below: i64,
+    pub(super) compacted_end: i64,
     /// From the checkpoint, or 0.
     pub(super) log_start_offset: i64,
     /// Where `leader-epoch-checkpoint` begins: at the log start, or at the last deleted record.
@@ -46,7 +46,7 @@ pub(super) struct Evidence {
     pub(super) removed_logs: Vec<i64>,
 }
 
-impl Evidence {
+impl HoleSigns {
     /// The offset ranges that a log has lost (its holes), given the ranges `extents` that its segments cover: the gaps
     /// that compaction does not explain, and what the leader epochs show to be missing before the first segment.
     pub(super) fn holes(&self, extents: &[Range<i64>]) -> Vec<Range<i64>> {
@@ -75,7 +75,7 @@ impl Evidence {
     fn is_of_compaction(&self, segment_start: i64, gap: &Range<i64>) -> bool {
         let may_be = match &self.gaps {
             Some(gaps) => gaps.covers(gap),
-            None => segment_start < self.compacted_below,
+            None => segment_start < self.compacted_end,
         };
         may_be && !self.was_removed(gap)
     }
@@ -142,10 +142,10 @@ pub(crate) fn check_complete(
     let end_offset = segments.last().map_or(Ok(0), Segment::next_offset)?;
     let extents = extents(&segments, end_offset);
     let cleaner_offset = log_dir.cleaner_offsets.get(topic_partition);
-    let evidence = Evidence {
+    let hole_signs = HoleSigns {
         gaps: Gaps::read(&dir, &listing, cleaner_offset)?,
         // A shutdown may have interrupted compaction beyond its checkpoint.
-        compacted_below: i64::MAX,
+        compacted_end: i64::MAX,
         log_start_offset: log_dir.log_start_offsets.get(topic_partition).unwrap_or(0),
         first_epoch_offset: match extents.first() {
             Some(first) if first.start > 0 => first_epoch_offset(&dir)?,
@@ -153,8 +153,8 @@ pub(crate) fn check_complete(
         },
         removed_logs: listing.removed_logs.clone(),
     };
-    let hole = evidence.holes(&extents).pop();
-    let missing = hole.unwrap_or(end_offset..recovery_point.max(evidence.log_start_offset));
+    let hole = hole_signs.holes(&extents).pop();
+    let missing = hole.unwrap_or(end_offset..recovery_point.max(hole_signs.log_start_offset));
     let reason = if !missing.is_empty() {
         format!(
             "offsets {} to {} are missing",

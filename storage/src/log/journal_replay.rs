@@ -43,16 +43,16 @@ impl OpenLog {
     }
 }
 
-/// Replays those of the `tails` that end behind `whole_below`, the offset up to which the log is known to lack nothing.
+/// Replays those of the `tails` that end behind `whole_end`, the offset up to which the log is known to lack nothing.
 /// Returns whether a segment has changed. It is synced then.
 pub(super) fn replay(
     dir: &Arc<Path>,
     segments: &[Segment],
     tails: &[Tail],
     epochs: &LeaderEpochCache,
-    whole_below: i64,
+    whole_end: i64,
 ) -> Result<bool, StorageError> {
-    let is_due = |tail: &&Tail| tail.end().previous.next_offset > whole_below;
+    let is_due = |tail: &&Tail| tail.end().previous.next_offset > whole_end;
     let due = Vec::from_iter(tails.iter().filter(is_due));
     let mut has_changed = false;
     for tails in due.chunk_by(|a, b| a.place.segment_base_offset == b.place.segment_base_offset) {

@@ -38,7 +38,7 @@ impl OpenLog {
             last.map_or(0, |it| it.next_offset)
         };
         // The recovery point may have passed a batch whose epoch is still unconfirmed.
-        let flushed_below = if listing.is_incomplete {
+        let flushed_end = if listing.is_incomplete {
             self.recovery_point.min(end_offset - 1)
         } else {
             self.recovery_point
@@ -51,7 +51,7 @@ impl OpenLog {
             segments,
             start_offset: self.start_offset_of(segments),
             end_offset,
-            written_below: flushed_below.max(agreed(epochs)),
+            written_end: flushed_end.max(agreed(epochs)),
         };
         check.run(epochs)?;
         // No election compares metadata logs by their checkpoints.

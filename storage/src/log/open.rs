@@ -85,21 +85,21 @@ impl OpenLog {
             .then(|| RecoveryMark::read(&dir))
             .flatten()
             .filter(|mark| mark.fits(&segments, self.recovery_point));
-        let (tails, journaled_below) = self.journaled()?;
-        let marked_below = mark.as_ref().map_or(0, RecoveryMark::offset);
+        let (tails, journaled_end) = self.journaled()?;
+        let marked_end = mark.as_ref().map_or(0, RecoveryMark::offset);
         if replay(
             &dir,
             &segments,
             &tails,
             &epochs,
-            self.recovery_point.max(marked_below),
+            self.recovery_point.max(marked_end),
         )? {
             segments = self.open_segments(&dir, &listing)?;
         }
-        let synced_below = self.recovery_point.max(journaled_below);
+        let synced_end = self.recovery_point.max(journaled_end);
         let stored_whole_from = read_whole_from(&dir, &listing)?;
         let on_disk = OnDisk {
-            synced_below: synced_below.max(marked_below),
+            synced_end: synced_end.max(marked_end),
             keeps_damage: !self.is_metadata(),
             end_offset: match self.recovery_point {
                 end_offset @ 1.. if self.was_clean => end_offset,
@@ -115,7 +115,7 @@ impl OpenLog {
         };
         let (mut segments, mut tail) =
             self.recover_segments(&dir, &mut listing, segments, trust, on_disk)?;
-        self.look_for_lost_end(&mut listing, &tail, synced_below)?;
+        self.look_for_lost_end(&mut listing, &tail, synced_end)?;
         let least_end_offset = self.recovery_point.max(self.log_start_offset.unwrap_or(0));
         mark.take_if(|mark| tail.next_offset < mark.offset().max(least_end_offset));
         if listing.has_mark && mark.is_none() {
@@ -126,9 +126,10 @@ impl OpenLog {
         let is_recovery_point_unknown =
             tail.next_offset < self.recovery_point || checkpointed.is_none();
         let mut extents = extents(&segments, tail.next_offset);
-        let mut evidence = self.evidence(&listing, &epochs)?;
-        let is_of_later_time = was_clean && checkpointed.is_some_and(|at| at < tail.next_offset);
-        let later_time = self.recovery_point;
+        let mut hole_signs = self.hole_signs(&listing, &epochs)?;
+        let has_grown_since_shutdown =
+            was_clean && checkpointed.is_some_and(|at| at < tail.next_offset);
+        let end_at_shutdown = self.recovery_point;
         if let Some(offset) = self.offset_to_recheck(&listing, &mut segments, &extents)? {
             // The first recovery may have written indexes, which must reach the disk before their files are reopened.
             for segment in segments {
@@ -148,7 +149,7 @@ impl OpenLog {
                 ..on_disk
             };
             (segments, tail) = self.recover_segments(&dir, &mut listing, all, trust, on_disk)?;
-            self.look_for_lost_end(&mut listing, &tail, synced_below)?;
+            self.look_for_lost_end(&mut listing, &tail, synced_end)?;
             self.log_dir
                 .recovery_points
                 .lower(&self.topic_partition, tail.next_offset)?;
@@ -156,18 +157,19 @@ impl OpenLog {
             extents = super::holes::extents(&segments, tail.next_offset);
         }
         let start_file = self.recover_log_start(&listing, &segments, tail.next_offset)?;
-        evidence.log_start_offset = self.log_start_offset.unwrap_or(0);
-        let mut holes = evidence.holes(&extents);
-        let is_mixed = is_of_later_time && later_time < tail.next_offset && !self.is_metadata();
-        if is_mixed && !holes.iter().any(|hole| hole.start == later_time) {
-            holes.push(later_time..tail.next_offset);
+        hole_signs.log_start_offset = self.log_start_offset.unwrap_or(0);
+        let mut holes = hole_signs.holes(&extents);
+        let is_mixed =
+            has_grown_since_shutdown && end_at_shutdown < tail.next_offset && !self.is_metadata();
+        if is_mixed && !holes.iter().any(|hole| hole.start == end_at_shutdown) {
+            holes.push(end_at_shutdown..tail.next_offset);
         }
         let holes = remember_holes(
             &self.topic_partition,
             &dir,
             &listing,
             holes,
-            (evidence.log_start_offset).max(extents[0].start)..tail.next_offset,
+            (hole_signs.log_start_offset).max(extents[0].start)..tail.next_offset,
         )?;
         if !holes.is_empty() {
             self.log_dir.note_lost_records(&self.topic_partition);
@@ -226,14 +228,15 @@ impl OpenLog {
         log.set_holes(holes, &stand_ins);
         log.load_restored_offset(&listing, if have_changed { &extents } else { &[] })?;
         if listing.has_removals {
-            let committed = log.high_watermark().max(log.clean_below());
+            let committed = log.high_watermark().max(log.cleaner_offset());
             log.history.removals.load(&dir, committed)?;
         }
         log.load_outdated_log(&listing, now_ms)?;
-        let assumed = (log.outdated_log()).map_or(log.log_end_offset(), |old| old.needed_below);
+        let assumed =
+            (log.outdated_log()).map_or(log.log_end_offset(), |old| old.replacement_offset);
         (log.history.whole_from).load(stored_whole_from.unwrap_or(assumed));
-        let gaps = evidence.compaction_gaps(&extents);
-        let is_stale = (evidence.gaps).is_some_and(|listed| listed.contradicts(&extents));
+        let gaps = hole_signs.compaction_gaps(&extents);
+        let is_stale = (hole_signs.gaps).is_some_and(|listed| listed.contradicts(&extents));
         log.history.gaps.load(gaps, is_stale);
         if is_stale {
             // A killed process may not have synced the truncation.
@@ -261,17 +264,17 @@ impl OpenLog {
         Ok(log)
     }
 
-    /// Marks the log as [incomplete](super::incomplete) if it ends at `tail` although it was `synced_below` a
+    /// Marks the log as [incomplete](super::incomplete) if it ends at `tail` although it was `synced_end` a
     /// later offset, or if nobody can tell. The journal's tails beyond that end must not come back among new records.
     fn look_for_lost_end(
         &self,
         listing: &mut Listing,
         tail: &SegmentEnd,
-        synced_below: i64,
+        synced_end: i64,
     ) -> Result<(), StorageError> {
         let end_offset = tail.next_offset;
         let (journal, name) = (&self.log_dir.journal, &self.topic_partition);
-        let is_short = end_offset.max(self.log_start_offset.unwrap_or(0)) < synced_below;
+        let is_short = end_offset.max(self.log_start_offset.unwrap_or(0)) < synced_end;
         if is_short || tail.may_have_been_longer || journal.was_damaged() {
             self.mark_as_incomplete(listing)?;
         }
@@ -442,7 +445,7 @@ impl OpenLog {
         let recovery_point = checkpoint
             .get(&self.topic_partition)
             .or(is_new.then_some(0));
-        let compacted_below = self.log_dir.cleaner_offsets.get(&self.topic_partition);
+        let compacted_end = self.log_dir.cleaner_offsets.get(&self.topic_partition);
         // A gap after a clean shutdown, or where a file was removed, is a hole instead. The metadata log cannot have
         // holes.
         let was_removed = listing.removed_logs.iter().any(|at| gap.contains(at));
@@ -450,7 +453,7 @@ impl OpenLog {
         !gap.is_empty()
             && may_be_unflushed
             && recovery_point.is_some_and(|offset| offset <= gap.start)
-            && compacted_below.is_none_or(|offset| offset <= segment.base_offset())
+            && compacted_end.is_none_or(|offset| offset <= segment.base_offset())
     }
 
     /// Ends `segment` at the damage.

@@ -34,10 +34,10 @@ use crate::types::LeaderEpoch;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OutdatedLog {
     /// The new copy replaces it on reaching this offset, which is committed.
-    pub needed_below: i64,
+    pub replacement_offset: i64,
     start_offset: i64,
     pub end_offset: i64,
-    removed_below: i64,
+    removed_end: i64,
     /// With their start offsets, in ascending order.
     pub epochs: Vec<(LeaderEpoch, i64)>,
     base_offsets: Vec<i64>,
@@ -55,13 +55,14 @@ impl OutdatedLog {
             let words = lines.next()?.split_whitespace();
             words.map(|word| word.parse().ok()).collect()
         };
-        let [needed_below, start_offset, end_offset, removed_below] = numbers()?.try_into().ok()?;
+        let [replacement_offset, start_offset, end_offset, removed_end] =
+            numbers()?.try_into().ok()?;
         let epoch = |pair: &[i64]| Some((LeaderEpoch(pair[0].try_into().ok()?), *pair.get(1)?));
         Some(Self {
-            needed_below,
+            replacement_offset,
             start_offset,
             end_offset,
-            removed_below,
+            removed_end,
             epochs: numbers()?.chunks(2).map(epoch).collect::<Option<_>>()?,
             base_offsets: numbers().filter(|offsets| !offsets.is_empty())?,
         })
@@ -71,10 +72,10 @@ impl OutdatedLog {
         let line =
             |numbers: &[i64]| Vec::from_iter(numbers.iter().map(i64::to_string)).join(" ") + "\n";
         let offsets = [
-            self.needed_below,
+            self.replacement_offset,
             self.start_offset,
             self.end_offset,
-            self.removed_below,
+            self.removed_end,
         ];
         let epochs = self
             .epochs
@@ -93,7 +94,8 @@ impl Log {
     /// What this replica had before [`Log::begin_new_copy`], as long as the new copy has not replaced it.
     pub fn outdated_log(&self) -> Option<Arc<OutdatedLog>> {
         self.outdated.load_full().filter(|old| {
-            self.log_end_offset() < old.needed_below && self.log_start_offset() < old.end_offset
+            self.log_end_offset() < old.replacement_offset
+                && self.log_start_offset() < old.end_offset
         })
     }
 
@@ -103,12 +105,12 @@ impl Log {
     }
 
     /// Empties the log and starts it at `offset`. Its records become the outdated log until the new copy reaches
-    /// `needed_below`. If there is an outdated log already, that one stays, and the unfinished copy is dropped. Nothing
+    /// `replacement_offset`. If there is an outdated log already, that one stays, and the unfinished copy is dropped. Nothing
     /// may be appended meanwhile.
     ///
     /// # Errors
     /// When a file cannot be written; the log is as it was, or offline.
-    pub fn begin_new_copy(&self, offset: i64, needed_below: i64) -> Result<(), StorageError> {
+    pub fn begin_new_copy(&self, offset: i64, replacement_offset: i64) -> Result<(), StorageError> {
         self.delete_outdated_log_if_replaced()?;
         self.flush()?;
         let mut rewrites = self.rewriting.lock();
@@ -121,9 +123,10 @@ impl Log {
         } else {
             match self.outdated.load_full() {
                 Some(old) => {
-                    _ = self.update_outdated_log(&old, needed_below.max(old.needed_below))?
+                    _ = self
+                        .update_outdated_log(&old, replacement_offset.max(old.replacement_offset))?
                 }
-                None => self.outdate_segments(needed_below)?,
+                None => self.outdate_segments(replacement_offset)?,
             }
             self.begin_anew_locked(&mut rewrites, offset, None)
                 .inspect_err(|error| self.set_failed(error.clone()))?;
@@ -149,7 +152,7 @@ impl Log {
     }
 
     /// Gives the files of segments and producer state the suffix `.outdated`. The caller holds the rewriting lock.
-    fn outdate_segments(&self, needed_below: i64) -> Result<(), StorageError> {
+    fn outdate_segments(&self, replacement_offset: i64) -> Result<(), StorageError> {
         let (dir, segments) = (&self.location().dir, self.segments.load_full());
         if segments.size_in_bytes() == 0 {
             return Ok(());
@@ -159,10 +162,10 @@ impl Log {
         let epochs = self.epochs.read().entries().to_vec();
         let epochs = epochs.iter().filter(|it| it.start_offset < end_offset);
         let old = OutdatedLog {
-            needed_below,
+            replacement_offset,
             start_offset: self.log_start_offset(),
             end_offset,
-            removed_below: self.removals().below.min(end_offset),
+            removed_end: self.removals().removed_end.min(end_offset),
             epochs: epochs
                 .map(|it| (LeaderEpoch(it.epoch), it.start_offset))
                 .collect(),
@@ -208,10 +211,10 @@ impl Log {
     fn update_outdated_log(
         &self,
         old: &OutdatedLog,
-        needed_below: i64,
+        replacement_offset: i64,
     ) -> Result<Arc<OutdatedLog>, StorageError> {
         let new = Arc::new(OutdatedLog {
-            needed_below,
+            replacement_offset,
             start_offset: old.start_offset.max(self.log_start_offset()),
             ..old.clone()
         });

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use highwater_host::fs;
 
 use super::compaction_history::gaps::Gaps;
-use super::holes::{Evidence, first_overlap, has_changed};
+use super::holes::{HoleSigns, first_overlap, has_changed};
 use super::listing::{LOST_SUFFIX, Listing};
 use super::open::OpenLog;
 use super::trailing_bytes::keep_segments;
@@ -21,16 +21,16 @@ impl OpenLog {
     /// Collects what tells, besides the segments, which offsets the log should have, so that lost segments can be
     /// detected: the gaps that compaction has listed, the log start offset and the first leader epoch. `epochs` must be
     /// as read from their file, not yet trimmed to the segments.
-    pub(super) fn evidence(
+    pub(super) fn hole_signs(
         &self,
         listing: &Listing,
         epochs: &LeaderEpochCache,
-    ) -> Result<Evidence, StorageError> {
+    ) -> Result<HoleSigns, StorageError> {
         let cleaner_offset = self.log_dir.cleaner_offsets.get(&self.topic_partition);
         let first_epoch = epochs.entries().first().filter(|_| !self.is_metadata());
-        Ok(Evidence {
+        Ok(HoleSigns {
             gaps: Gaps::read(&self.dir, listing, cleaner_offset)?,
-            compacted_below: if self.config.cleanup_policy.compact {
+            compacted_end: if self.config.cleanup_policy.compact {
                 i64::MAX
             } else {
                 cleaner_offset.unwrap_or(0)

@@ -38,17 +38,14 @@ pub(super) fn recover_producers(
     let due = (listing.has_undecided.then(|| ReplayDue::read(replay.dir))).transpose()?;
     let first_unusable = all.iter().find(|it| is_unusable(it));
     (replay.mark).take_if(|_| first_unusable.is_some() || due.is_some());
-    let marked_below = replay.mark.map(|mark| mark.offset());
+    let marked_end = replay.mark.map(|mark| mark.offset());
     // A crash may have cost the entries of a transaction index from this offset on.
-    let flushed_below = marked_below.or(recovery_point);
-    let suspect_from = (flushed_below
-        .into_iter()
-        .chain(due.map(|it| it.offset))
-        .min())
-    .map_or(all.len(), |offset| segments.index_for(offset));
-    let aborts_known_below = (flushed_below.into_iter())
+    let flushed_end = marked_end.or(recovery_point);
+    let suspect_from = (flushed_end.into_iter().chain(due.map(|it| it.offset)).min())
+        .map_or(all.len(), |offset| segments.index_for(offset));
+    let known_aborts_end = (flushed_end.into_iter())
         .chain(first_unusable.map(|it| it.base_offset()))
-        .chain(due.map(|it| it.aborts_known_below))
+        .chain(due.map(|it| it.known_aborts_end))
         .fold(replay.end_offset, i64::min);
     // An older log, or one with another history, may have been laid beside an index.
     let end_offset = replay.end_offset;
@@ -64,7 +61,7 @@ pub(super) fn recover_producers(
             .as_ref()
             .is_ok_and(|it| it.last().is_none_or(|txn| may_be_in(segment, &txn)));
         if index >= suspect_from || !may_fit || is_lost(segment) {
-            let recovery = TxnIndexRecovery::new(&segment.txn_index, marked_below);
+            let recovery = TxnIndexRecovery::new(&segment.txn_index, marked_end);
             doubtful.push((segment, recovery.map_err(|error| failed(segment, error))?));
         }
     }
@@ -90,7 +87,7 @@ pub(super) fn recover_producers(
         }
     })?;
     compared?;
-    let undecided = Undecided::after(&skipped, aborts_known_below);
+    let undecided = Undecided::after(&skipped, known_aborts_end);
     if let Some(undecided) = undecided.as_ref().filter(|it| Some(it.due) != due) {
         undecided.write(replay.dir)?;
     }
@@ -99,7 +96,7 @@ pub(super) fn recover_producers(
         if !skipped.is_empty() {
             // The index knows of batches that can no longer be read.
             let is_better = |txn: &AbortedTxn| {
-                txn.last_offset < aborts_known_below
+                txn.last_offset < known_aborts_end
                     || (skipped.iter()).any(|it| it.offsets.contains(&txn.last_offset))
             };
             recovery

@@ -175,8 +175,8 @@ impl Log {
     /// Forgets the producers without an open transaction that have appended nothing for `expiration_ms`.
     pub(crate) fn expire_producers(&self, now_ms: i64, expiration_ms: i64) {
         let mut writer = self.writer.lock();
-        let old_below = writer.append_times.older_than(expiration_ms, now_ms);
-        (writer.producers).remove_expired(now_ms, expiration_ms, old_below);
+        let old_end = writer.append_times.older_than(expiration_ms, now_ms);
+        (writer.producers).remove_expired(now_ms, expiration_ms, old_end);
     }
 
     /// As [`Self::expire_producers`] for a log that was just opened, where only the files' times tell of the appends.
@@ -324,7 +324,7 @@ impl Log {
             let expected = Expected {
                 end_offset: segments.end_offset_of(index, replay.log_end_offset),
                 // One wrong bit turns an abort into a commit, or the next batch into a duplicate.
-                skim_below: from,
+                skim_end: from,
                 epoch_at: replay.epoch_at,
             };
             if from >= expected.end_offset {

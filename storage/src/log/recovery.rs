@@ -43,7 +43,7 @@ pub(super) enum Trust {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OnDisk {
     /// The batches below were on disk.
-    pub(super) synced_below: i64,
+    pub(super) synced_end: i64,
     /// Whether other replicas can repair the log. Nobody does that for the metadata log, but the quorum supplies what is
     /// cut off.
     pub(super) keeps_damage: bool,
@@ -57,7 +57,7 @@ impl OnDisk {
     /// For a segment that has not been through a crash.
     pub(super) fn until(end_offset: i64) -> Self {
         Self {
-            synced_below: end_offset,
+            synced_end: end_offset,
             keeps_damage: true,
             end_offset,
             whole_from: end_offset,
@@ -67,7 +67,7 @@ impl OnDisk {
     /// Whether a segment that ends at `offset`, before the next one begins, has lost records that were synced. No crash
     /// does that, so the later segments stay, behind a [hole](super::holes).
     pub(super) fn leaves_hole_at(&self, offset: i64) -> bool {
-        self.keeps_damage && offset < self.synced_below
+        self.keeps_damage && offset < self.synced_end
     }
 
     /// Whether the log's last batch, with `header`, has a gap behind `next_offset` that nothing explains. A wrong offset
@@ -76,8 +76,8 @@ impl OnDisk {
         if self.end_offset != UNKNOWN_END || header.base_offset == next_offset {
             return false;
         }
-        if next_offset < self.synced_below {
-            return header.next_offset() > self.synced_below;
+        if next_offset < self.synced_end {
+            return header.next_offset() > self.synced_end;
         }
         // Only a leader with a hole, or Apache Kafka as the leader, leaves a gap without a trace.
         let may_have_flipped =
@@ -90,11 +90,11 @@ impl OnDisk {
     /// since a power cut can leave anything else there.
     fn offset_behind(&self, damaged: &DamagedBytes, bytes: &[u8]) -> Option<i64> {
         let positions = damaged.positions.start as usize..damaged.positions.end as usize;
-        let was_synced = damaged.offsets.start < self.synced_below;
+        let was_synced = damaged.offsets.start < self.synced_end;
         let was_whole = matches!(damaged.shape, Shape::OneBatch | Shape::Overlap)
             || check_intact(&bytes[positions.clone()]).is_err();
         let end_offset = match damaged.offsets.end {
-            UNKNOWN_END => was_synced.then_some(self.synced_below)?,
+            UNKNOWN_END => was_synced.then_some(self.synced_end)?,
             end_offset => end_offset,
         };
         let is_inside = damaged.hides_records() || positions.end < bytes.len();
@@ -295,7 +295,7 @@ fn recover_from(
         let map = segment.map_for_scan(start_position, size, trust != Trust::Headers)?;
         let expected = Expected {
             end_offset: on_disk.end_offset,
-            skim_below: match trust {
+            skim_end: match trust {
                 Trust::Headers => i64::MAX,
                 Trust::NothingFrom(offset) => offset,
             },
@@ -338,7 +338,7 @@ fn recover_from(
                 reason: (fault.as_ref()).map_or(LAST_HAS_MOVED.to_owned(), Fault::to_string),
             };
             let may_stay = on_disk.keeps_damage
-                && (next_offset < on_disk.synced_below || !found.has_unwritten_sector(segment)?);
+                && (next_offset < on_disk.synced_end || !found.has_unwritten_sector(segment)?);
             let damaged = may_stay.then(|| match &fault {
                 Some(fault) => batches.pass(fault),
                 None => DamagedBytes {

@@ -97,7 +97,7 @@ impl Log {
     }
 
     /// Durably notes what this log is about to lack with a copy of the `offsets` from a compacted log, which has removed
-    /// tombstones and markers below `removed_below` and is [whole from](Self::whole_from) `whole_from`. Returns false,
+    /// tombstones and markers below `removed_end` and is [whole from](Self::whole_from) `whole_from`. Returns false,
     /// with nothing changed, if that copy may lack the marker for records that this log still has.
     ///
     /// # Errors
@@ -105,16 +105,16 @@ impl Log {
     pub fn prepare_for_compacted_copy(
         &self,
         offsets: &Range<i64>,
-        removed_below: i64,
+        removed_end: i64,
         whole_from: i64,
     ) -> Result<bool, StorageError> {
-        if removed_below > offsets.start {
+        if removed_end > offsets.start {
             if !self.uncommitted_across(offsets.start)?.is_empty() {
                 return Ok(false);
             }
-            let (own, below) = (self.removals(), removed_below.min(offsets.end));
-            if own.below < below {
-                self.set_removals(below, own.source)?;
+            let (own, removed_end) = (self.removals(), removed_end.min(offsets.end));
+            if own.removed_end < removed_end {
+                self.set_removals(removed_end, own.source)?;
             }
         }
         self.raise_whole_from(whole_from)?;

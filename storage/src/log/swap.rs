@@ -64,14 +64,14 @@ impl Log {
 
     /// Puts `cleaned`, a compacted segment that is on disk, in the place of the segments `group` that it was made from.
     /// Appends and reads go on meanwhile. Fails as outdated if the log's count of truncations is no longer
-    /// `truncations`, or a segment of `group` has left the log. `removed_below` is the offset after the last tombstone
+    /// `truncations`, or a segment of `group` has left the log. `removed_end` is the offset after the last tombstone
     /// or marker that expires with the swap.
     pub(super) fn swap(
         &self,
         cleaned: &Segment,
         group: &[Arc<Segment>],
         truncations: u64,
-        removed_below: Option<i64>,
+        removed_end: Option<i64>,
     ) -> Result<(), CompactionError> {
         debug_assert!(
             group.first().map(|first| first.base_offset()) == Some(cleaned.base_offset()),
@@ -94,7 +94,7 @@ impl Log {
         self.checkpoint_flushed_below(end_offset)?;
         self.list_gap(cleaned_end_offset..end_offset)?;
         check_spare_descriptors(&self.location().dir)?;
-        let removals = removed_below
+        let removals = removed_end
             .map(|offset| self.history.removals.begin_removal(&self.dir(), offset))
             .transpose()?;
         self.forget_txn_checksums(&mut rewrites);

@@ -18,11 +18,11 @@ pub(super) struct TxnIndexRecovery<'a> {
 }
 
 impl<'a> TxnIndexRecovery<'a> {
-    /// The entries of markers below `trusted_below` stay without being replayed.
-    pub(super) fn new(index: &'a TransactionIndex, trusted_below: Option<i64>) -> io::Result<Self> {
+    /// The entries of markers below `trusted_end` stay without being replayed.
+    pub(super) fn new(index: &'a TransactionIndex, trusted_end: Option<i64>) -> io::Result<Self> {
         let entries = index.entries().ok();
         let known = entries.as_ref().map(Entries::len);
-        let confirmed = match entries.zip(trusted_below) {
+        let confirmed = match entries.zip(trusted_end) {
             Some((mut entries, offset)) => entries.count_below(offset)?,
             None => 0,
         };

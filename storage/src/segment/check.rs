@@ -27,7 +27,7 @@ pub(crate) struct Expected<'a> {
     /// Where the next segment begins or the log ends, or [`UNKNOWN_END`].
     pub(crate) end_offset: i64,
     /// Of a batch below this offset only the header is read, if the next one continues it.
-    pub(crate) skim_below: i64,
+    pub(crate) skim_end: i64,
     /// The leader epoch of an offset, if it is known.
     pub(crate) epoch_at: &'a dyn Fn(i64) -> Option<i32>,
 }
@@ -36,7 +36,7 @@ impl Expected<'_> {
     /// For a walk that needs the headers only.
     pub(crate) const HEADERS: Expected<'static> = Expected {
         end_offset: UNKNOWN_END,
-        skim_below: i64::MAX,
+        skim_end: i64::MAX,
         epoch_at: &|_| None,
     };
 }
@@ -241,7 +241,7 @@ impl<'a> CheckedBatches<'a> {
             return Err(Fault::Epoch(header.partition_leader_epoch));
         }
         let is_continued = |at| at == header.next_offset() || (at == UNKNOWN_END && follows);
-        if header.last_offset() < self.expected.skim_below
+        if header.last_offset() < self.expected.skim_end
             && self.offset_at(end).is_some_and(is_continued)
         {
             return Ok(header);

@@ -46,13 +46,16 @@ impl Partition {
                 log.increment_log_start_offset(offset).map(drop)
             }
             LogChange::StepBack(offset) => log.truncate_to(offset),
-            LogChange::NoteRemovals { below, source } => log.set_removals(below, source),
+            LogChange::NoteRemovals {
+                removed_end,
+                source,
+            } => log.set_removals(removed_end, source),
             LogChange::RaiseWholeFrom(offset) => log.raise_whole_from(offset),
             LogChange::CopyAnew {
                 cause,
                 start_offset,
-                needed_below,
-            } => self.copy_anew(cause, start_offset, needed_below),
+                replacement_offset,
+            } => self.copy_anew(cause, start_offset, replacement_offset),
             LogChange::KeepOutdatedLogUntil(offset) => log.keep_outdated_log_until(offset),
             LogChange::SetAsideOutdatedLog => log.set_aside_outdated_log(now_ms()),
             LogChange::DeleteOutdatedLog => log.delete_outdated_log(),
@@ -78,7 +81,7 @@ impl Partition {
         &self,
         cause: CopyCause,
         start_offset: i64,
-        needed_below: i64,
+        replacement_offset: i64,
     ) -> Result<(), StorageError> {
         let (log, topic_partition) = (&self.log, &self.topic_partition);
         let begin = || {
@@ -88,13 +91,13 @@ impl Partition {
             }
             log.begin_new_copy(
                 start_offset.max(log.log_start_offset()),
-                needed_below.max(log.log_end_offset()),
+                replacement_offset.max(log.log_end_offset()),
             )
         };
         match cause {
-            CopyCause::MissedRemovals(removed_below) => {
+            CopyCause::MissedRemovals(removed_end) => {
                 tracing::warn!(
-                    %topic_partition, log_end_offset = log.log_end_offset(), removed_below,
+                    %topic_partition, log_end_offset = log.log_end_offset(), removed_end,
                     "the leader has removed tombstones or transaction markers that this replica has not seen; copying \
                      the log again, and keeping the outdated log until then if the disk has room for both"
                 );
@@ -102,10 +105,10 @@ impl Partition {
             }
             CopyCause::CutCompacted {
                 offset,
-                compacted_below,
+                compacted_end,
             } => {
                 tracing::warn!(
-                    %topic_partition, offset, compacted_below,
+                    %topic_partition, offset, compacted_end,
                     "the truncation reaches into the compacted part; copying the log again, and keeping the outdated log until then"
                 );
                 begin()

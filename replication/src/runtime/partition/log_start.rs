@@ -8,7 +8,7 @@ use super::role::Partition;
 use crate::cluster::deletions::{Deletion, PartitionKey, recorded};
 use crate::runtime::error::PartitionError;
 use crate::runtime::outage::CONTROLLER_WAIT;
-use crate::state::deletions::deleted_below;
+use crate::state::deletions::deleted_end;
 
 impl Partition {
     fn deletions_key(&self) -> PartitionKey {
@@ -73,7 +73,7 @@ impl Partition {
     pub(super) fn apply_recorded_deletions(&self, is_elected: bool) {
         debug_assert!(self.role.is_locked(), "the role lock is held");
         for deletion in recorded(&self.context.image(), self.deletions_key()) {
-            let mut offset = deleted_below(deletion.offset, deletion.leader_epoch, &*self.log);
+            let mut offset = deleted_end(deletion.offset, deletion.leader_epoch, &*self.log);
             if !is_elected {
                 let hole = self.log.first_hole().map_or(i64::MAX, |hole| hole.start);
                 offset = offset.min(self.log.high_watermark()).min(hole);

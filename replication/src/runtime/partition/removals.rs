@@ -13,17 +13,18 @@ impl Partition {
     /// unless the log was never compacted and lacks nothing.
     pub(super) fn with_removals<T>(&self, read: impl FnOnce() -> T) -> (T, Option<LeaderRemovals>) {
         let (log, before) = (&self.log, self.log.removals());
-        let clean_below = (log.was_compacted() || before.below > 0).then(|| log.clean_below());
+        let cleaner_offset =
+            (log.was_compacted() || before.removed_end > 0).then(|| log.cleaner_offset());
         let result = read();
         let after = log.removals();
-        let told = (clean_below.is_some() || after.below > 0).then(|| LeaderRemovals {
-            below: after.below,
+        let told = (cleaner_offset.is_some() || after.removed_end > 0).then(|| LeaderRemovals {
+            removed_end: after.removed_end,
             version: if before == after {
                 after.version
             } else {
                 Removals::NO_VERSION
             },
-            clean_below: clean_below.unwrap_or(0),
+            cleaner_offset: cleaner_offset.unwrap_or(0),
             limit: log.removal_limit(),
             whole_from: Some(log.whole_from()),
             restored_offset: None,
@@ -51,7 +52,7 @@ impl Partition {
             replica_lag_time_max_ms: self.context.settings().replica_lag_time_max_ms,
             delete_retention_ms: self.log.config().delete_retention_ms,
             log_end_offset: self.log.log_end_offset(),
-            removed_below: self.log.removals().below,
+            removed_end: self.log.removals().removed_end,
         };
         self.log.set_removal_limit(leader.removal_limit(input));
     }
@@ -60,11 +61,17 @@ impl Partition {
     pub(super) fn end_unfinished_copy(&self) -> Result<(), StorageError> {
         self.log.restore_outdated_log(clock::now_ms())?;
         self.log.count_as_whole();
-        let (Removals { below, source, .. }, end) =
-            (self.log.removals(), self.log.log_end_offset());
+        let (
+            Removals {
+                removed_end,
+                source,
+                ..
+            },
+            end,
+        ) = (self.log.removals(), self.log.log_end_offset());
         // Other records will get the offsets from the end on.
-        if below > end || source.is_some_and(|it| it.clean_below > end) {
-            self.log.set_removals(below.min(end), None)?;
+        if removed_end > end || source.is_some_and(|it| it.cleaner_offset > end) {
+            self.log.set_removals(removed_end.min(end), None)?;
         }
         Ok(())
     }

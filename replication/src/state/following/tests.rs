@@ -86,7 +86,7 @@ fn records(log_start_offset: i64, high_watermark: i64) -> LeaderAnswer {
 /// From a leader that has removed tombstones below 30.
 fn compacted(version: u64) -> LeaderAnswer {
     let removals = LeaderRemovals {
-        below: 30,
+        removed_end: 30,
         version,
         ..LeaderRemovals::NONE
     };
@@ -204,8 +204,8 @@ fn a_divergence_is_truncated_and_within_the_compacted_part_the_log_is_copied_ane
         epoch: LeaderEpoch(2),
         end_offset: 8,
     });
-    let compacted = |clean_below| Lacking {
-        clean_below,
+    let compacted = |cleaner_offset| Lacking {
+        cleaner_offset,
         ..Lacking::nothing()
     };
     assert_eq!(
@@ -219,10 +219,10 @@ fn a_divergence_is_truncated_and_within_the_compacted_part_the_log_is_copied_ane
     let anew = CopyAnew {
         cause: CopyCause::CutCompacted {
             offset: 8,
-            compacted_below: 9,
+            compacted_end: 9,
         },
         start_offset: 0,
-        needed_below: 0,
+        replacement_offset: 0,
     };
     assert_eq!(
         step(&compacted(9), diverging),
@@ -277,7 +277,7 @@ fn a_follower_that_has_missed_a_removal_copies_anew_once_it_is_out_of_the_isr() 
     let anew = CopyAnew {
         cause: CopyCause::MissedRemovals(30),
         start_offset: 0,
-        needed_below: 30,
+        replacement_offset: 30,
     };
     for log in [Lacking::nothing(), Lacking::hole(10..15)] {
         assert_eq!(

@@ -1,9 +1,9 @@
 use super::*;
 
 const LEADER: LeaderRemovals = LeaderRemovals {
-    below: 16,
+    removed_end: 16,
     version: 7,
-    clean_below: 30,
+    cleaner_offset: 30,
     limit: 0,
     whole_from: Some(35),
     restored_offset: Some(3),
@@ -12,34 +12,39 @@ const LEADER: LeaderRemovals = LeaderRemovals {
 const ANEW: Option<LogChange> = Some(LogChange::CopyAnew {
     cause: CopyCause::MissedRemovals(16),
     start_offset: 2,
-    needed_below: 30,
+    replacement_offset: 30,
 });
 
 fn own(end_offset: i64, source: Option<CopySource>) -> OwnLog {
-    let below = source.map_or(0, |_| LEADER.below);
+    let removed_end = source.map_or(0, |_| LEADER.removed_end);
     OwnLog {
         start_offset: 0,
         end_offset,
         first_undecided_offset: None,
         removals: Removals {
-            below,
+            removed_end,
             version: 1,
             source,
         },
     }
 }
 
-fn source(version: u64, from_offset: i64, clean_below: i64) -> Option<CopySource> {
+fn source(version: u64, from_offset: i64, cleaner_offset: i64) -> Option<CopySource> {
     Some(CopySource {
         version,
         from_offset,
-        clean_below,
+        cleaner_offset,
     })
 }
 
 #[test]
 fn a_log_that_ends_before_a_removal_goes_on_only_if_it_cannot_have_needed_it() {
-    let note = |source| Some(LogChange::NoteRemovals { below: 16, source });
+    let note = |source| {
+        Some(LogChange::NoteRemovals {
+            removed_end: 16,
+            source,
+        })
+    };
     let open = |offset, own| OwnLog {
         first_undecided_offset: Some(offset),
         ..own
@@ -80,7 +85,7 @@ fn a_log_that_ends_before_a_removal_goes_on_only_if_it_cannot_have_needed_it() {
     assert_eq!(removal_change(own(0, None), LeaderRemovals::NONE, 2), None);
 }
 
-/// A marker can go after later ones, so "removed below" may stay while the leader removes what the copy needs.
+/// A marker can go after later ones, so the removed end may stay while the leader removes what the copy needs.
 #[test]
 fn a_copy_does_not_go_on_unchecked_with_another_version_of_the_leaders_log() {
     let copy = own(10, source(LEADER.version, 0, 0));
@@ -115,7 +120,7 @@ fn removals_wait_for_a_follower_as_long_as_it_makes_progress() {
                 replica_lag_time_max_ms: 10,
                 delete_retention_ms,
                 log_end_offset: 50,
-                removed_below: 16,
+                removed_end: 16,
             };
             assert_eq!(
                 wait.limit([outsider].into_iter(), input),
@@ -156,7 +161,7 @@ const COPY: NewCopy = NewCopy {
     committed: 50,
     whole_from: Some(30),
     outdated_end_offset: 10,
-    needed_below: 30,
+    replacement_offset: 30,
     is_short_of_space: false,
 };
 

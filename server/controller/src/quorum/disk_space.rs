@@ -12,7 +12,7 @@ use tokio::time::{sleep, sleep_until};
 
 use super::log_store::LogStore;
 use crate::metadata::MetadataError;
-use crate::reserve::{AMPLE_BYTES, RESERVE_BYTES, Reserve, Room};
+use crate::reserve::{AMPLE_BYTES, RESERVE_BYTES, Reserve, Writability};
 
 /// Extra bytes reserved in the metadata log, so that not every entry needs a call to the file system.
 const STEP_BYTES: u64 = 64 << 10;
@@ -22,7 +22,7 @@ pub(super) struct DiskSpace {
     store: LogStore,
     log: Arc<Log>,
     reserve: Arc<Mutex<Reserve>>,
-    room: Room,
+    room: Writability,
     #[cfg(test)]
     pub(super) full_disk: tests::FullDisk,
 }

@@ -37,8 +37,8 @@ pub struct ConnectionLimits {
 
 #[derive(Debug)]
 pub(crate) struct KeptAlive {
-    open: Arc<Room>,
-    served: Arc<Room>,
+    open: Arc<Places>,
+    served: Arc<Places>,
     logins: Arc<Semaphore>,
     logins_by_address: [Arc<Semaphore>; ADDRESS_GROUPS],
 }
@@ -46,8 +46,8 @@ pub(crate) struct KeptAlive {
 impl KeptAlive {
     pub(crate) fn new(limits: ConnectionLimits) -> Arc<Self> {
         Arc::new(Self {
-            open: Room::new(limits.open),
-            served: Room::new(limits.served),
+            open: Places::new(limits.open),
+            served: Places::new(limits.served),
             logins: Semaphore::new(MAX_CONNECTIONS).into(),
             logins_by_address: std::array::from_fn(|_| Semaphore::new(LOGINS_PER_GROUP).into()),
         })
@@ -131,7 +131,7 @@ struct Activity {
 }
 
 #[derive(Debug)]
-struct Room {
+struct Places {
     size: usize,
     free: Semaphore,
     occupants: Mutex<BTreeMap<u64, Arc<Activity>>>,
@@ -139,7 +139,7 @@ struct Room {
     entrance: tokio::sync::Mutex<u64>,
 }
 
-impl Room {
+impl Places {
     fn new(size: usize) -> Arc<Self> {
         Arc::new(Self {
             size,
@@ -191,7 +191,7 @@ impl Room {
 
 /// Dropping it lets the next connection in.
 pub(crate) struct Place {
-    room: Arc<Room>,
+    room: Arc<Places>,
     number: u64,
 }
 

@@ -59,7 +59,7 @@ impl InvalidFrameLength {
 
 /// What a buffer may have space for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Room {
+pub(crate) enum BufferSize {
     /// Little more than what has arrived.
     Arrived,
     /// The frame in front.
@@ -83,7 +83,7 @@ pub(crate) struct FrameReader {
     pinned_bytes: usize,
     /// Whether the last read was large and took all that it could, so that more has probably arrived.
     was_read_full: bool,
-    room: Room,
+    room: BufferSize,
 }
 
 impl FrameReader {
@@ -96,7 +96,7 @@ impl FrameReader {
             allocated_bytes: 0,
             pinned_bytes: 0,
             was_read_full: false,
-            room: Room::OneFrame,
+            room: BufferSize::OneFrame,
         }
     }
 
@@ -199,7 +199,7 @@ impl FrameReader {
     }
 
     /// Sets how much buffer space later reads may take.
-    pub(crate) fn set_room(&mut self, room: Room) {
+    pub(crate) fn set_room(&mut self, room: BufferSize) {
         self.room = room;
     }
 
@@ -237,10 +237,10 @@ impl FrameReader {
 
     /// Moves what is held out of a buffer that is far too large for it, as is the rest behind a large frame, and returns
     /// the size of the buffer.
-    pub(crate) fn shrink(&mut self, room: Room) -> usize {
+    pub(crate) fn shrink(&mut self, room: BufferSize) -> usize {
         self.release();
         let (needed, slack) = match room {
-            Room::Arrived => (self.buffer.len(), 0),
+            BufferSize::Arrived => (self.buffer.len(), 0),
             _ => (self.buffer.len().max(self.front_bytes()), MAX_BATCH_BYTES),
         };
         if self.allocated_bytes > 2 * needed + slack {
@@ -266,7 +266,7 @@ impl FrameReader {
             }
             return self.buffer.capacity() - held;
         }
-        let is_wide = self.room == Room::SeveralFrames
+        let is_wide = self.room == BufferSize::SeveralFrames
             && self.was_read_full
             && frame_bytes < WIDE_READ_BYTES * 2 / 3
             && self.front().starts_with(&PRODUCE);
@@ -278,12 +278,12 @@ impl FrameReader {
         };
         let whole = frames * frame_bytes + READ_AHEAD_BYTES;
         let earned = match self.room {
-            Room::Arrived => held + (held / 4).max(4 * READ_AHEAD_BYTES),
+            BufferSize::Arrived => held + (held / 4).max(4 * READ_AHEAD_BYTES),
             _ => MAX_PREALLOCATED_BYTES.max(held.saturating_mul(2)),
         };
         if spare < READ_AHEAD_BYTES.min(whole - held) || (whole <= earned && spare < whole - held) {
             // `reserve` would double a buffer that is to grow by less.
-            if self.room == Room::Arrived {
+            if self.room == BufferSize::Arrived {
                 let mut grown = Vec::from(std::mem::take(&mut self.buffer));
                 grown.reserve_exact(whole.min(earned) - held);
                 self.allocated_bytes = grown.capacity();
@@ -424,7 +424,7 @@ mod tests {
                 })
                 .collect();
             let mut reader = FrameReader::new(1 << 20);
-            reader.set_room(if wide { Room::SeveralFrames } else { Room::Arrived });
+            reader.set_room(if wide { BufferSize::SeveralFrames } else { BufferSize::Arrived });
             let mut read = read_all(&mut reader, pieces(stream_of(&frames), sizes)).unwrap();
             if !kept {
                 read.iter_mut().for_each(|frame| *frame = Bytes::copy_from_slice(frame));
@@ -522,9 +522,9 @@ mod tests {
     fn frames_by_read(frame: Vec<u8>, piece_bytes: usize, may_read_wide: bool) -> Vec<usize> {
         let mut reader = FrameReader::new(1 << 20);
         reader.set_room(if may_read_wide {
-            Room::SeveralFrames
+            BufferSize::SeveralFrames
         } else {
-            Room::OneFrame
+            BufferSize::OneFrame
         });
         let mut cx = Context::from_waker(noop_waker_ref());
         let mut pieces = pieces(stream_of(&vec![frame.clone(); 8]), vec![piece_bytes; 1000]);
@@ -554,7 +554,7 @@ mod tests {
         let mut bytes = stream_of(&[vec![1; 3 << 20]]);
         bytes.push(0);
         let frames = read_all(&mut reader, pieces(bytes, [])).unwrap();
-        assert_eq!(reader.shrink(Room::OneFrame), 1);
+        assert_eq!(reader.shrink(BufferSize::OneFrame), 1);
         assert!(frames[0].is_unique());
     }
 
@@ -571,12 +571,12 @@ mod tests {
     fn with_little_room_a_buffer_follows_what_has_arrived() {
         for arrived in [10, 100_000, 700_000] {
             let mut reader = FrameReader::new(100 << 20);
-            reader.set_room(Room::Arrived);
+            reader.set_room(BufferSize::Arrived);
             let mut bytes = stream_of(&[vec![1; 1 << 20]]);
             bytes.truncate(arrived);
             read_all(&mut reader, pieces(bytes, [])).unwrap();
             let most = arrived + arrived / 4 + 4 * READ_AHEAD_BYTES;
-            assert!((arrived..=most).contains(&reader.shrink(Room::Arrived)));
+            assert!((arrived..=most).contains(&reader.shrink(BufferSize::Arrived)));
         }
     }
 

@@ -53,7 +53,7 @@ pub struct Session {
     follower_answered_ms: Mutex<Option<i64>>,
     /// Neither is set before the first write or fetch.
     is_served: AtomicBool,
-    is_in_vain: AtomicBool,
+    is_unserved: AtomicBool,
     /// 0 is none.
     silence_limit_ms: AtomicU64,
     fetch_state: OnceLock<Box<dyn Any + Send + Sync>>,
@@ -77,7 +77,7 @@ impl Session {
             is_follower: AtomicBool::new(false),
             follower_answered_ms: Mutex::default(),
             is_served: AtomicBool::new(false),
-            is_in_vain: AtomicBool::new(false),
+            is_unserved: AtomicBool::new(false),
             silence_limit_ms: AtomicU64::new(0),
             fetch_state: OnceLock::new(),
             group: AtomicU64::new(0),
@@ -164,11 +164,11 @@ impl Session {
     #[inline]
     pub fn set_served(&self, is_served: bool) {
         self.is_served.store(is_served, Relaxed);
-        self.is_in_vain.store(!is_served, Relaxed);
+        self.is_unserved.store(!is_served, Relaxed);
     }
 
-    pub(crate) fn is_in_vain(&self) -> bool {
-        self.is_in_vain.load(Relaxed)
+    pub(crate) fn is_unserved(&self) -> bool {
+        self.is_unserved.load(Relaxed)
     }
 
     pub(crate) fn is_served(&self) -> bool {

@@ -22,14 +22,14 @@ pub(crate) const TIME: &str = "2025-01-01T12:00:00Z";
 pub(crate) const SECONDS: i64 = 1_735_732_800;
 
 /// Limits the size of an example and the time for it. `T` identifies a type of the schema.
-pub(crate) struct Room<T> {
+pub(crate) struct ExampleBudget<T> {
     used: usize,
     /// Lower within an optional value, so that giving up on one leaves room for what is required.
     limit: usize,
     enclosing: Vec<T>,
 }
 
-impl<T: PartialEq> Room<T> {
+impl<T: PartialEq> ExampleBudget<T> {
     pub(crate) fn new() -> Self {
         Self {
             used: 0,

@@ -129,7 +129,7 @@ pub(super) fn read_electable(dir: &Path) -> Contents {
                 .map(|it| it.parse().ok())
                 .collect()
         };
-        let [needed_below, start_offset, end_offset, _] = numbers(0)?.try_into().ok()?;
+        let [replacement_offset, start_offset, end_offset, _] = numbers(0)?.try_into().ok()?;
         let mut batches = Vec::new();
         for base_offset in numbers(2)? {
             let path = segment_path(dir, base_offset);
@@ -137,7 +137,7 @@ pub(super) fn read_electable(dir: &Path) -> Contents {
             let bytes = renamed.or_else(|| begun.as_ref().and(fs::read(path).ok()))?;
             batches.extend(Batch::parse_all(&bytes.into()).0);
         }
-        let is_needed = log.end_offset < needed_below && log.start_offset < end_offset;
+        let is_needed = log.end_offset < replacement_offset && log.start_offset < end_offset;
         (is_needed || begun.is_some()).then(|| Contents {
             start_offset,
             end_offset,

@@ -21,7 +21,7 @@ use crate::log::listing::{GAPS, Listing};
 /// The contents of the file.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(in crate::log) struct Gaps {
-    rewritten_below: i64,
+    rewritten_end: i64,
     ranges: Vec<Range<i64>>,
 }
 
@@ -39,7 +39,7 @@ impl Gaps {
         } else {
             Some(Self::default())
         };
-        Ok(gaps.filter(|gaps| cleaner_offset <= Some(gaps.rewritten_below)))
+        Ok(gaps.filter(|gaps| cleaner_offset <= Some(gaps.rewritten_end)))
     }
 
     /// What the `gaps` file in `dir` says; `None` if it is absent or damaged.
@@ -62,7 +62,7 @@ impl Gaps {
     fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         Some(Self {
-            rewritten_below: lines.next()?.parse().ok()?,
+            rewritten_end: lines.next()?.parse().ok()?,
             ranges: lines.map(parse_range).collect::<Option<_>>()?,
         })
     }
@@ -83,12 +83,12 @@ impl Gaps {
     /// This list with `gap`; `None` if that adds nothing. An empty `gap` only records that the log is rewritten up to
     /// `gap.end`. The other gaps at whose end a segment `begins` stay listed, since a crash may undo compaction's swap.
     fn with_gap(&self, gap: Range<i64>, begins: impl Fn(i64) -> bool) -> Option<Self> {
-        if gap.end <= self.rewritten_below && (gap.is_empty() || self.ranges.contains(&gap)) {
+        if gap.end <= self.rewritten_end && (gap.is_empty() || self.ranges.contains(&gap)) {
             return None;
         }
         let is_present = |range: &&Range<i64>| range.end != gap.end && begins(range.end);
         let mut new = Self {
-            rewritten_below: self.rewritten_below.max(gap.end),
+            rewritten_end: self.rewritten_end.max(gap.end),
             ranges: self.ranges.iter().filter(is_present).cloned().collect(),
         };
         new.ranges.extend(Some(gap).filter(|gap| !gap.is_empty()));
@@ -97,7 +97,7 @@ impl Gaps {
 
     /// Durably makes this the `gaps` file in `dir`.
     pub(in crate::log) fn write(&self, dir: &Path) -> Result<(), StorageError> {
-        let text = format!("{}\n{}", self.rewritten_below, format_ranges(&self.ranges));
+        let text = format!("{}\n{}", self.rewritten_end, format_ranges(&self.ranges));
         write_sealed(dir, GAPS, &text)
     }
 }

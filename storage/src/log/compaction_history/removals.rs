@@ -19,8 +19,8 @@ use crate::log::listing::REMOVALS;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Removals {
     /// None was removed from this offset on, neither here nor in a log that this one was copied from.
-    pub below: i64,
-    /// A random number that changes with each removal, also with one that does not raise `below`.
+    pub removed_end: i64,
+    /// A random number that changes with each removal, also with one that does not raise `removed_end`.
     pub version: u64,
     pub source: Option<CopySource>,
 }
@@ -31,16 +31,16 @@ impl Removals {
 
     fn parse(text: &str) -> Option<Self> {
         let fields = Vec::from_iter(text.split(' '));
-        let ([below, version], source) = fields.split_first_chunk()?;
+        let ([removed_end, version], source) = fields.split_first_chunk()?;
         Some(Self {
-            below: below.parse().ok()?,
+            removed_end: removed_end.parse().ok()?,
             version: version.parse().ok()?,
             source: match source {
                 [] => None,
-                [version, from_offset, clean_below] => Some(CopySource {
+                [version, from_offset, cleaner_offset] => Some(CopySource {
                     version: version.parse().ok()?,
                     from_offset: from_offset.parse().ok()?,
-                    clean_below: clean_below.parse().ok()?,
+                    cleaner_offset: cleaner_offset.parse().ok()?,
                 }),
                 _ => return None,
             },
@@ -49,9 +49,9 @@ impl Removals {
 
     fn format(&self) -> String {
         let source = (self.source)
-            .map(|it| format!(" {} {} {}", it.version, it.from_offset, it.clean_below));
+            .map(|it| format!(" {} {} {}", it.version, it.from_offset, it.cleaner_offset));
         let source = source.unwrap_or_default();
-        format!("{} {}{source}", self.below, self.version)
+        format!("{} {}{source}", self.removed_end, self.version)
     }
 }
 
@@ -63,7 +63,7 @@ pub struct CopySource {
     /// Where the follower's log ended when it began to copy that version.
     pub from_offset: i64,
     /// The follower has no record whose key has a later record below this offset.
-    pub clean_below: i64,
+    pub cleaner_offset: i64,
 }
 
 /// The file, and what readers are told of it. The caller of a method that takes a directory holds the log's rewriting
@@ -109,13 +109,13 @@ impl RemovalsFile {
     pub(in crate::log) fn set(
         &self,
         dir: &Path,
-        below: i64,
+        removed_end: i64,
         source: Option<CopySource>,
         end_offset: i64,
     ) -> Result<(), StorageError> {
         // Compaction may have removed more since the caller looked.
-        let below = below.max(self.get().below.min(end_offset));
-        self.publish(write_new_version(dir, below, source)?);
+        let removed_end = removed_end.max(self.get().removed_end.min(end_offset));
+        self.publish(write_new_version(dir, removed_end, source)?);
         Ok(())
     }
 
@@ -127,7 +127,7 @@ impl RemovalsFile {
         offset: i64,
     ) -> Result<Removals, StorageError> {
         let before = self.get();
-        let after = write_new_version(dir, before.below.max(offset), before.source)?;
+        let after = write_new_version(dir, before.removed_end.max(offset), before.source)?;
         self.publish(Removals {
             version: Removals::NO_VERSION,
             ..after
@@ -151,12 +151,12 @@ impl RemovalsFile {
 
 fn write_new_version(
     dir: &Path,
-    below: i64,
+    removed_end: i64,
     source: Option<CopySource>,
 ) -> Result<Removals, StorageError> {
     let (high, low) = random::uuid().as_u64_pair();
     let removals = Removals {
-        below,
+        removed_end,
         version: (high ^ low).max(Removals::NO_VERSION + 1),
         source,
     };
@@ -173,7 +173,7 @@ mod tests {
         let (dir, file) = (tempfile::tempdir().unwrap(), RemovalsFile::default());
         let after = file.begin_removal(dir.path(), 16).unwrap();
         let told = file.get();
-        assert_eq!((told.below, told.version), (16, Removals::NO_VERSION));
+        assert_eq!((told.removed_end, told.version), (16, Removals::NO_VERSION));
         let restarted = RemovalsFile::default();
         restarted.load(dir.path(), 99).unwrap();
         assert_eq!(restarted.get(), after);
@@ -182,9 +182,9 @@ mod tests {
     #[test]
     fn removals_fall_only_to_the_end_of_the_log() {
         let (dir, file) = (tempfile::tempdir().unwrap(), RemovalsFile::default());
-        for (below, end_offset, expected) in [(16, 0, 16), (3, 20, 16), (3, 10, 10)] {
-            file.set(dir.path(), below, None, end_offset).unwrap();
-            assert_eq!(file.get().below, expected);
+        for (removed_end, end_offset, expected) in [(16, 0, 16), (3, 20, 16), (3, 10, 10)] {
+            file.set(dir.path(), removed_end, None, end_offset).unwrap();
+            assert_eq!(file.get().removed_end, expected);
         }
     }
 }

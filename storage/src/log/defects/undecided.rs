@@ -150,13 +150,12 @@ impl Skipped {
     }
 
     /// The offsets at which a reader of committed records could be misled, if the transaction indexes have every abort
-    /// below `aborts_known_below`.
-    fn undecided(&self, aborts_known_below: i64) -> Range<i64> {
+    /// below `known_aborts_end`.
+    fn undecided(&self, known_aborts_end: i64) -> Range<i64> {
         let is_decided = |txn: &&OpenTxn| match txn.end {
             TxnEnd::AbortedInside => true,
             TxnEnd::NextMarker { offset, is_aborted } => {
-                offset < aborts_known_below
-                    || (!is_aborted && self.offsets.end <= aborts_known_below)
+                offset < known_aborts_end || (!is_aborted && self.offsets.end <= known_aborts_end)
             }
             TxnEnd::NotSeen => false,
         };
@@ -172,17 +171,17 @@ pub(in crate::log) struct ReplayDue {
     /// The first damaged offset.
     pub(in crate::log) offset: i64,
     /// The transaction indexes have every abort below this offset, with the right first offset.
-    pub(in crate::log) aborts_known_below: i64,
+    pub(in crate::log) known_aborts_end: i64,
 }
 
 impl ReplayDue {
     /// Reads the file in `dir`. If it is damaged, nothing is known.
     pub(in crate::log) fn read(dir: &Path) -> Result<Self, StorageError> {
         let parse = |line: &str| {
-            let (offset, aborts_known_below) = line.split_once(' ')?;
+            let (offset, known_aborts_end) = line.split_once(' ')?;
             Some(Self {
                 offset: offset.parse().ok()?,
-                aborts_known_below: aborts_known_below.parse().ok()?,
+                known_aborts_end: known_aborts_end.parse().ok()?,
             })
         };
         Ok(read_sealed(&dir.join(UNDECIDED), parse)?.unwrap_or_default())
@@ -198,14 +197,14 @@ pub(in crate::log) struct Undecided {
 
 impl Undecided {
     /// `None` if a replay has `skipped` no damage.
-    pub(in crate::log) fn after(skipped: &[Skipped], aborts_known_below: i64) -> Option<Self> {
+    pub(in crate::log) fn after(skipped: &[Skipped], known_aborts_end: i64) -> Option<Self> {
         let damage = || skipped.iter().filter(|it| it.is_damage);
         Some(Self {
             due: ReplayDue {
                 offset: damage().next()?.offsets.start,
-                aborts_known_below,
+                known_aborts_end,
             },
-            ranges: Vec::from_iter(damage().map(|it| it.undecided(aborts_known_below))),
+            ranges: Vec::from_iter(damage().map(|it| it.undecided(known_aborts_end))),
         })
     }
 
@@ -217,7 +216,7 @@ impl Undecided {
 
     /// Durably writes the file into `dir`. That must come before any index that is built around the damage.
     pub(in crate::log) fn write(&self, dir: &Path) -> Result<(), StorageError> {
-        let text = format!("{} {}", self.due.offset, self.due.aborts_known_below);
+        let text = format!("{} {}", self.due.offset, self.due.known_aborts_end);
         write_sealed(dir, UNDECIDED, &text)
     }
 

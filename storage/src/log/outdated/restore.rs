@@ -102,7 +102,7 @@ impl Log {
             topic_partition = %self.topic_partition, copied_to = self.log_end_offset(), end_offset = old.end_offset,
             "elected before its new copy of the log was complete; restoring the log that this replica had before"
         );
-        let old = self.update_outdated_log(&old, old.needed_below.max(old.end_offset))?;
+        let old = self.update_outdated_log(&old, old.replacement_offset.max(old.end_offset))?;
         self.begin_anew_locked(&mut rewrites, old.base_offsets[0], Some(now_ms))?;
         self.describe_old_segments(&old)?;
         self.take_old_segments(&mut rewrites, &old, now_ms)
@@ -112,7 +112,7 @@ impl Log {
     /// Writes the removals, gaps and leader epochs of `old`, none of which does harm to the empty log.
     fn describe_old_segments(&self, old: &OutdatedLog) -> Result<(), StorageError> {
         let dir = &self.location().dir;
-        (self.history.removals).set(dir, old.removed_below, None, self.log_end_offset())?;
+        (self.history.removals).set(dir, old.removed_end, None, self.log_end_offset())?;
         // An outdated log has no hole, so whatever one of its segments lacks is a gap of compaction. The list is
         // narrowed to the real gaps once the segments are open.
         let ranges = old.base_offsets.windows(2).map(|pair| pair[0]..pair[1]);
@@ -168,7 +168,7 @@ impl Log {
             segments: &segments,
             start_offset,
             end_offset,
-            written_below: end_offset,
+            written_end: end_offset,
         };
         check.run(&mut epochs)?;
         let mut replay = Replay {

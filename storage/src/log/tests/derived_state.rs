@@ -68,7 +68,7 @@ struct Run {
     /// Where the log must start.
     start_offset: i64,
     /// Compaction has seen the batches below this offset.
-    compacted_below: i64,
+    compacted_end: i64,
     /// Whether compaction has changed batches that a truncation then made the latest of their producer.
     producers_are_lost: bool,
 }
@@ -115,7 +115,7 @@ impl Run {
             now_ms: NOW_MS,
             history: Vec::new(),
             start_offset: 0,
-            compacted_below: 0,
+            compacted_end: 0,
             producers_are_lost: false,
         }
     }
@@ -251,9 +251,9 @@ impl Run {
         let count = self.history.len();
         self.history
             .retain(|(header, _)| header.next_offset() <= end);
-        self.producers_are_lost |= self.history.len() < count && end <= self.compacted_below;
+        self.producers_are_lost |= self.history.len() < count && end <= self.compacted_end;
         self.start_offset = self.start_offset.min(end);
-        self.compacted_below = self.compacted_below.min(end);
+        self.compacted_end = self.compacted_end.min(end);
     }
 
     fn compact(&mut self) {
@@ -263,7 +263,7 @@ impl Run {
             self.log
                 .compact(&dirty, 1 << 12, &Throttle::new(f64::MAX), self.now_ms)
                 .expect("compacted");
-            self.compacted_below = self.log.active_segment().expect("some").base_offset();
+            self.compacted_end = self.log.active_segment().expect("some").base_offset();
         }
     }
 
@@ -295,7 +295,7 @@ impl Run {
     /// Shortens one segment, leaving what was flushed. Returns the offset below which nothing is lost.
     fn lose_unflushed(&mut self) -> i64 {
         let segments = self.log.segments.load();
-        let safe = self.log.recovery_point().max(self.compacted_below);
+        let safe = self.log.recovery_point().max(self.compacted_end);
         let unflushed = &segments.as_slice()[segments.index_for(safe)..];
         let segment = &unflushed[self.random.below(unflushed.len() as i64) as usize];
         let bytes = std::fs::read(segment.path()).expect("read");

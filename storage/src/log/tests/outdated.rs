@@ -172,7 +172,7 @@ fn a_pass_that_is_interrupted_has_told_how_far_it_reaches() {
     let compacted = log.compact(&dirty, 1 << 20, &Throttle::new(f64::MAX), NOW_MS);
     assert!(compacted.is_err() && active_base < 35);
     let log = reopen(&fixture, log);
-    assert_eq!((log.clean_below(), log.whole_from()), (0, active_base));
+    assert_eq!((log.cleaner_offset(), log.whole_from()), (0, active_base));
     std::fs::write(fixture.dir().join(WHOLE_FROM), "3").expect("damaged");
     assert_eq!(reopen(&fixture, log).whole_from(), 35);
 }
@@ -187,5 +187,5 @@ fn a_copy_is_whole_only_with_the_marker_of_a_record_that_has_displaced_another()
     end(&log, (7, 0), COMMIT, 1).expect("ended");
     fill(&log, 1);
     assert!(pass(&log, NOW_MS));
-    assert_eq!((log.clean_below(), log.whole_from()), (6, 7));
+    assert_eq!((log.cleaner_offset(), log.whole_from()), (6, 7));
 }

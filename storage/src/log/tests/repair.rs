@@ -256,7 +256,7 @@ fn a_copy_must_be_sound_and_whole_and_of_the_same_history() {
 #[test]
 fn a_log_inherits_the_removals_of_a_compacted_copy_unless_that_may_lack_a_marker() {
     let (_fixture, log) = with_damage();
-    let inherited = |log: &Log| (log.removals().below, log.whole_from());
+    let inherited = |log: &Log| (log.removals().removed_end, log.whole_from());
     assert!(log.prepare_for_compacted_copy(&(2..4), 2, 5).unwrap());
     assert_eq!(inherited(&log), (0, 5));
     assert!(log.prepare_for_compacted_copy(&(2..4), 6, 6).unwrap());

@@ -75,7 +75,10 @@ fn the_removed_tombstones() {
             .removals
             .load(&log.dir(), log.high_watermark())
             .expect("read");
-        (log.removals().below, log.removals().version == version)
+        (
+            log.removals().removed_end,
+            log.removals().version == version,
+        )
     });
 }
 

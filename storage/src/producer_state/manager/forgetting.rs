@@ -24,17 +24,17 @@ enum Removal {
 
 impl ProducerStateManager {
     /// Forgets the producers without an open transaction whose last batch is `producer.id.expiration.ms` old, by its
-    /// timestamp and by lying below the offset `old_below`. Gives how many there were.
+    /// timestamp and by lying below the offset `old_end`. Gives how many there were.
     pub(crate) fn remove_expired(
         &mut self,
         now_ms: i64,
         expiration_ms: i64,
-        old_below: i64,
+        old_end: i64,
     ) -> usize {
         self.verifications.remove_expired(now_ms, expiration_ms);
         let expiry = Expiry {
             up_to_ms: Some(now_ms.saturating_sub(expiration_ms)),
-            end_offset: self.map_end_offset.min(old_below),
+            end_offset: self.map_end_offset.min(old_end),
         };
         let has_expired = |entry: &ProducerStateEntry| {
             entry.current_txn_first_offset.is_none() && expiry.covers(entry)

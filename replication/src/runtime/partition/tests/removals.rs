@@ -187,8 +187,8 @@ fn record(mut batch: RecordBatchBuilder, key: u8, has_value: bool) -> RecordBatc
 #[test]
 fn a_slow_copy_goes_on_through_restarts_elections_and_further_tombstones() {
     let mut trio = Trio::with_missed_tombstone();
-    let removed_below =
-        |trio: &Trio| [1, 2].map(|at| trio.replicas[at].partition.log().removals().below);
+    let removed_end =
+        |trio: &Trio| [1, 2].map(|at| trio.replicas[at].partition.log().removals().removed_end);
     trio.fetch(0);
     trio.put(1, false);
     let mut end_offset = 0;
@@ -200,7 +200,7 @@ fn a_slow_copy_goes_on_through_restarts_elections_and_further_tombstones() {
         [1, 2]
             .into_iter()
             .for_each(|index| trio.compact(index, |_| {}));
-        assert_eq!(removed_below(&trio), [6, 6]);
+        assert_eq!(removed_end(&trio), [6, 6]);
     }
     trio.catch_up(0);
     assert!(!trio.has_outdated_files());
@@ -208,7 +208,7 @@ fn a_slow_copy_goes_on_through_restarts_elections_and_further_tombstones() {
     [1, 2]
         .into_iter()
         .for_each(|index| trio.compact(index, |_| {}));
-    assert_eq!(removed_below(&trio), [11, 11]);
+    assert_eq!(removed_end(&trio), [11, 11]);
 }
 
 #[test]
@@ -258,10 +258,10 @@ fn a_copy_that_has_passed_the_compacted_part_replaces_the_old_log() {
     (5..7).for_each(|key| trio.put(key, true));
     trio.compact(1, |_| {});
     let whole = trio.table(1);
-    let compacted_below = trio.replicas[1].log_end_offset();
+    let compacted_end = trio.replicas[1].log_end_offset();
     (7..10).for_each(|key| trio.put(key, true));
     trio.fetch(0);
-    while trio.replicas[0].log_end_offset() < compacted_below {
+    while trio.replicas[0].log_end_offset() < compacted_end {
         trio.restart_first();
         assert!(trio.has_outdated_files() && trio.fetch(0));
     }
@@ -275,11 +275,11 @@ fn the_old_log_stays_until_the_copy_has_passed_what_an_earlier_leader_had_compac
     let mut trio = Trio::with_missed_tombstone();
     (0..3).for_each(|_| trio.put(1, true));
     trio.compact(1, |_| {});
-    let compacted_below = trio.replicas[1].log_end_offset();
+    let compacted_end = trio.replicas[1].log_end_offset();
     // The first batch that it copies is that of key 2.
     (0..3).for_each(|_| _ = trio.fetch(0));
     trio.elect(2);
-    while !trio.table(0).contains_key(&1) || trio.replicas[0].log_end_offset() < compacted_below {
+    while !trio.table(0).contains_key(&1) || trio.replicas[0].log_end_offset() < compacted_end {
         trio.restart_first();
         assert!(trio.has_outdated_files() && trio.fetch(0));
     }
@@ -295,7 +295,7 @@ fn a_replica_whose_broker_has_stopped_is_waited_for_however_short_the_retention(
     leader.context.set_image(image(&[B1]));
     trio.put(0, false);
     (0..3).for_each(|_| trio.compact(1, |_| {}));
-    assert_eq!(leader.partition.log().removals().below, 0);
+    assert_eq!(leader.partition.log().removals().removed_end, 0);
     trio.fetch(0);
     assert!(!trio.has_outdated_files());
     trio.catch_up(0);
@@ -343,12 +343,12 @@ fn a_copy_knows_what_its_source_had_removed_even_with_a_damaged_file() {
     let mut trio = Trio::with_missed_tombstone();
     trio.catch_up(0);
     trio.restart_first();
-    assert_eq!(trio.replicas[0].partition.log().removals().below, 6);
+    assert_eq!(trio.replicas[0].partition.log().removals().removed_end, 6);
     trio.catch_up(0);
     let copy = trio.replicas.remove(0);
     copy.logs.close(1).unwrap();
     let copy = copy.restarted(|dir| std::fs::write(dir.join("removals"), "6").unwrap());
-    assert_eq!(copy.partition.log().removals().below, 10);
+    assert_eq!(copy.partition.log().removals().removed_end, 10);
 }
 
 #[test]
@@ -409,7 +409,7 @@ fn a_missed_marker_alone_makes_a_replica_copy_anew() {
         trio.commit(RecordBatchBuilder::end_transaction(marker, 1, 0, NOW_MS));
     }
     (0..3).for_each(|_| trio.compact_without_waiting(1));
-    assert_eq!(trio.replicas[1].partition.log().removals().below, 2);
+    assert_eq!(trio.replicas[1].partition.log().removals().removed_end, 2);
     trio.catch_up(0);
     assert_eq!(trio.table(0), [(1, 2), (u8::MAX, 6)].into());
 }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, Sleep, sleep};
 use super::parked::is_fetch;
 use super::{Connection, End};
 use crate::audit;
-use crate::frame::{MAX_BATCH_BYTES, READ_AHEAD_BYTES, Room};
+use crate::frame::{BufferSize, MAX_BATCH_BYTES, READ_AHEAD_BYTES};
 use crate::listener::ListenerKind;
 use crate::login::api_key;
 use crate::memory::{Grant, Reservation, Shortage, UNREPORTED_BYTES};
@@ -83,13 +83,13 @@ impl Connection {
     }
 
     /// How far the buffer may run ahead of what has arrived.
-    pub(super) fn room(&self) -> Room {
+    pub(super) fn room(&self) -> BufferSize {
         let is_short = !self.is_exempt() && self.open.memory().received.is_above(4);
         match self.holdings.frame.granted() {
-            None if is_short || self.opening.is_some() || !self.may_handle() => Room::Arrived,
+            None if is_short || self.opening.is_some() || !self.may_handle() => BufferSize::Arrived,
             // The frames behind must be handled at once, which a quota could prevent.
-            None if self.ctx.allowance.is_none() => Room::SeveralFrames,
-            _ => Room::OneFrame,
+            None if self.ctx.allowance.is_none() => BufferSize::SeveralFrames,
+            _ => BufferSize::OneFrame,
         }
     }
 

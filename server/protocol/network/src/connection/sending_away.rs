@@ -57,7 +57,7 @@ impl Connection {
             // The doctor asks with it.
             || api_key == ApiKey::DescribeCluster as i16
             // With `acks=0` the client would not notice that its first write was dropped.
-            || (api_key == ApiKey::Produce as i16 && !ctx.session.is_in_vain())
+            || (api_key == ApiKey::Produce as i16 && !ctx.session.is_unserved())
             || (is_for_records && ctx.session.is_served())
             || (self.open.age() < GRACE && ctx.metrics.census().may_give_up(ctx.connection_id))
     }

@@ -3,15 +3,15 @@
 use super::logical::Logical;
 use super::unions::{Wrapping, wrapping};
 use super::{Id, Kind, Node, Primitive, Schema};
-use crate::example::{KEY, Room, SECONDS, TEXT, UUID, number, object};
+use crate::example::{ExampleBudget, KEY, SECONDS, TEXT, UUID, number, object};
 use crate::json::Json;
 
 impl Schema {
     pub(crate) fn example(&self) -> Option<Json> {
-        self.example_of(self.root, &mut Room::new())
+        self.example_of(self.root, &mut ExampleBudget::new())
     }
 
-    fn example_of(&self, id: Id, room: &mut Room<Id>) -> Option<Json> {
+    fn example_of(&self, id: Id, room: &mut ExampleBudget<Id>) -> Option<Json> {
         let node = &self.nodes[id];
         room.within(id, |room| match &node.kind {
             Kind::Record { fields, .. } => {
@@ -36,11 +36,11 @@ impl Schema {
     }
 
     /// A null shows nothing of the type, so it is the last choice.
-    fn example_of_union(&self, branches: &[Id], room: &mut Room<Id>) -> Option<Json> {
+    fn example_of_union(&self, branches: &[Id], room: &mut ExampleBudget<Id>) -> Option<Json> {
         room.take(branches.len())?;
         let is_null = |id: &Id| self.nodes[*id].is(Primitive::Null);
         let is_wrapped = wrapping(&self.nodes, branches) == Wrapping::AllButNull;
-        let first = |room: &mut Room<Id>| {
+        let first = |room: &mut ExampleBudget<Id>| {
             branches.iter().filter(|id| !is_null(id)).find_map(|id| {
                 let value = self.example_of(*id, room)?;
                 if !is_wrapped {
@@ -78,7 +78,7 @@ fn logical(node: &Node) -> Option<Json> {
     })
 }
 
-fn scalar(kind: &Kind, room: &mut Room<Id>) -> Option<Json> {
+fn scalar(kind: &Kind, room: &mut ExampleBudget<Id>) -> Option<Json> {
     use Primitive::{Boolean, Bytes, Double, Float, Int, Long, String};
     match kind {
         Kind::Primitive(Boolean) => Some(Json::Bool(true)),

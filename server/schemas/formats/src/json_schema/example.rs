@@ -11,16 +11,16 @@ use super::keywords::{Combinator, Keyword, Kind, Measure, Side, Type};
 use crate::example::{self, TEXT, TIME, UUID, number};
 use crate::json::{Json, Object};
 
-type Room = example::Room<Vec<*const Node>>;
+type ExampleBudget = example::ExampleBudget<Vec<*const Node>>;
 
 /// The branches of an `anyOf` or a `oneOf`, and the subschema that has them.
 type Choice<'a> = (Part<'a>, &'a [Id]);
 
 pub(super) fn record(root: Part<'_>) -> Option<Json> {
-    any(vec![root], 0, &mut Room::new())
+    any(vec![root], 0, &mut ExampleBudget::new())
 }
 
-fn any(schemas: Vec<Part<'_>>, variant: usize, room: &mut Room) -> Option<Json> {
+fn any(schemas: Vec<Part<'_>>, variant: usize, room: &mut ExampleBudget) -> Option<Json> {
     choose(Vec::new(), schemas, Vec::new(), variant, room)
 }
 
@@ -30,7 +30,7 @@ fn choose<'a>(
     mut more: Vec<Part<'a>>,
     mut choices: Vec<Choice<'a>>,
     variant: usize,
-    room: &mut Room,
+    room: &mut ExampleBudget,
 ) -> Option<Json> {
     more.reverse();
     while let Some(part) = more.pop() {
@@ -91,7 +91,7 @@ fn numbers(parts: &[Part<'_>], keyword: Keyword) -> Vec<f64> {
     Vec::from_iter(numbers.filter_map(|it| it.to_string().parse().ok()))
 }
 
-fn value(parts: &[Part<'_>], variant: usize, room: &mut Room) -> Option<Json> {
+fn value(parts: &[Part<'_>], variant: usize, room: &mut ExampleBudget) -> Option<Json> {
     if parts.iter().any(|it| it.kind == Kind::False) {
         return None;
     }
@@ -187,7 +187,7 @@ fn rounded(number: f64) -> f64 {
     format!("{number:.14e}").parse().unwrap_or(number)
 }
 
-fn string(parts: &[Part<'_>], variant: usize, room: &mut Room) -> Option<Json> {
+fn string(parts: &[Part<'_>], variant: usize, room: &mut ExampleBudget) -> Option<Json> {
     let format = match operands(parts, Keyword::Format).first() {
         Some(Operand::Text(format)) => format.as_str(),
         _ => "",
@@ -208,7 +208,7 @@ fn string(parts: &[Part<'_>], variant: usize, room: &mut Room) -> Option<Json> {
     Some(Json::String(text.chars().cycle().take(length).collect()))
 }
 
-fn array(parts: &[Part<'_>], variant: usize, room: &mut Room) -> Option<Json> {
+fn array(parts: &[Part<'_>], variant: usize, room: &mut ExampleBudget) -> Option<Json> {
     let schemas_at = |index: usize| {
         Vec::from_iter(parts.iter().filter_map(|part| {
             let in_tuple = part.list(Keyword::PrefixItems).get(index);
@@ -227,7 +227,7 @@ fn array(parts: &[Part<'_>], variant: usize, room: &mut Room) -> Option<Json> {
     for index in 0..bounded(parts, Measure::Items, wanted) {
         room.take(parts.len())?;
         let variant = variant + if is_unique { index } else { 0 };
-        let item = |room: &mut Room| any(schemas_at(index), variant, room);
+        let item = |room: &mut ExampleBudget| any(schemas_at(index), variant, room);
         if index < required {
             items.push(item(room)?);
         } else if let Some(item) = room.optional(item) {
@@ -239,7 +239,7 @@ fn array(parts: &[Part<'_>], variant: usize, room: &mut Room) -> Option<Json> {
     Some(Json::Array(items))
 }
 
-fn object(parts: &[Part<'_>], variant: usize, room: &mut Room) -> Option<Json> {
+fn object(parts: &[Part<'_>], variant: usize, room: &mut ExampleBudget) -> Option<Json> {
     let required = sets(parts, Keyword::Required).into_iter().flatten();
     let required = IndexSet::<&str>::from_iter(required.map(String::as_str));
     let declared = parts.iter().flat_map(|it| it.members(Keyword::Properties));
@@ -247,7 +247,7 @@ fn object(parts: &[Part<'_>], variant: usize, room: &mut Room) -> Option<Json> {
     names.extend(&required);
     let mut members = Object::new();
     for name in names {
-        let member = |room: &mut Room| {
+        let member = |room: &mut ExampleBudget| {
             room.take(name.len() + parts.len())?;
             let schemas = parts.iter().filter_map(|part| {
                 let own = part.member(Keyword::Properties, name);

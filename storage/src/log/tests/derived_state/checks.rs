@@ -73,7 +73,7 @@ impl Run {
 
     fn check_offsets(&self, stored: &[Batch]) {
         assert_eq!(self.log.log_start_offset(), self.start_offset);
-        let from = self.start_offset.max(self.compacted_below);
+        let from = self.start_offset.max(self.compacted_end);
         let is_unchanged = |batch: &&Batch| batch.0.last_offset() >= from;
         let appended = self.history.iter().filter(is_unchanged);
         assert!(stored.iter().filter(is_unchanged).eq(appended), "batches");
@@ -153,7 +153,7 @@ impl Run {
         assert!(dir.recovery_points.get(partition) <= Some(self.log.recovery_point()));
         assert!(dir.log_start_offsets.get(partition) <= Some(self.start_offset));
         assert!(
-            dir.cleaner_offsets.get(partition) <= Some(self.compacted_below.max(self.start_offset))
+            dir.cleaner_offsets.get(partition) <= Some(self.compacted_end.max(self.start_offset))
         );
     }
 

@@ -6,13 +6,13 @@ use super::well_known::WellKnown;
 use crate::example::{self, KEY, TEXT, TIME, number, object};
 use crate::json::Json;
 
-type Room = example::Room<MessageDescriptor>;
+type ExampleBudget = example::ExampleBudget<MessageDescriptor>;
 
 pub(super) fn record(kind: &MessageDescriptor) -> Option<Json> {
-    message(kind, &mut Room::new())
+    message(kind, &mut ExampleBudget::new())
 }
 
-fn message(kind: &MessageDescriptor, room: &mut Room) -> Option<Json> {
+fn message(kind: &MessageDescriptor, room: &mut ExampleBudget) -> Option<Json> {
     room.within(kind.clone(), |room| match WellKnown::of(kind) {
         None => fields(kind, room),
         Some(WellKnown::Any | WellKnown::Empty | WellKnown::Struct) => Some(object([])),
@@ -26,7 +26,7 @@ fn message(kind: &MessageDescriptor, room: &mut Room) -> Option<Json> {
     })
 }
 
-fn fields(kind: &MessageDescriptor, room: &mut Room) -> Option<Json> {
+fn fields(kind: &MessageDescriptor, room: &mut ExampleBudget) -> Option<Json> {
     let (mut members, mut oneofs) = (Vec::new(), Vec::new());
     for field in kind.fields() {
         let oneof = field.containing_oneof();
@@ -46,7 +46,7 @@ fn fields(kind: &MessageDescriptor, room: &mut Room) -> Option<Json> {
     Some(object(members))
 }
 
-fn member(field: &FieldDescriptor, room: &mut Room) -> Option<Json> {
+fn member(field: &FieldDescriptor, room: &mut ExampleBudget) -> Option<Json> {
     room.take(field.name().len())?;
     match field.kind() {
         Kind::Message(entry) if field.is_map() => {
@@ -63,7 +63,7 @@ fn member(field: &FieldDescriptor, room: &mut Room) -> Option<Json> {
     }
 }
 
-fn single(kind: &Kind, room: &mut Room) -> Option<Json> {
+fn single(kind: &Kind, room: &mut ExampleBudget) -> Option<Json> {
     match kind {
         Kind::Message(kind) => message(kind, room),
         Kind::Enum(kind) => room.string(kind.values().take(2).last()?.name()),

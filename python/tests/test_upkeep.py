@@ -63,6 +63,7 @@ def test_compact_keeps_the_last_value_of_each_key(cluster, clients):
     assert clients.read(partition=1) == ["b1", "a2"]
 
 
+@pytest.mark.highwater(settings={"log.retention.hours": 24})
 def test_apply_retention_deletes_only_expired_records(cluster, clients):
     producer = clients.producer()
     send(producer, "from 1970", timestamp=1)

@@ -1,6 +1,7 @@
 //! Data that earlier releases wrote opens with every record, setting and offset.
 
 mod checks;
+mod defects;
 mod expected;
 mod growth;
 

@@ -85,6 +85,13 @@ struct Attempts {
 /// Has a follower ask its leader anew, since a fetch session does not mention a partition in which nothing happens.
 pub(super) type Refetch = Arc<dyn Fn(Key) + Send + Sync>;
 
+/// Whether another replica's batches have repaired damage.
+enum Patched {
+    Yes,
+    /// With what that replica has.
+    No(Copies),
+}
+
 impl Repairs {
     /// Has the damage repaired that is found in `log` from now on, or is known already. `consumers` are woken when it
     /// is gone, or more is known of its copies.
@@ -269,8 +276,8 @@ impl Repairer {
                 }
                 RepairStep::PatchFrom(broker) => {
                     match self.patch_from(broker, topic_id, log, offsets).await? {
-                        Ok(()) => return Ok(true),
-                        Err(copies) => attempt.on_no_patch(copies),
+                        Patched::Yes => return Ok(true),
+                        Patched::No(copies) => attempt.on_no_patch(copies),
                     }
                 }
                 RepairStep::Believe => {
@@ -342,7 +349,7 @@ impl Repairer {
         topic_id: TopicId,
         log: &Arc<Log>,
         offsets: &Range<i64>,
-    ) -> Result<Result<(), Copies>, StorageError> {
+    ) -> Result<Patched, StorageError> {
         let removed_end = log.removals().removed_end;
         let own = (log.was_compacted() || removed_end > 0).then(|| Compacted {
             cleaner_offset: log.cleaner_offset(),
@@ -355,7 +362,7 @@ impl Repairer {
                 Some(Err(LeaderError::Other(CORRUPT_MESSAGE) | LeaderError::OffsetOutOfRange)) => {
                     break;
                 }
-                None | Some(Err(_)) => return Ok(Err(Copies::Silent(broker))),
+                None | Some(Err(_)) => return Ok(Patched::No(Copies::Silent(broker))),
             }
         }
         if let Some(told) = patch.inherited() {
@@ -369,19 +376,21 @@ impl Repairer {
         }
         let (batches, source, otherwise) = match patch.finish(broker) {
             Fetched::Batches(batches, source, otherwise) => (batches, source, otherwise),
-            Fetched::Useless => return Ok(Err(Copies::None)),
+            Fetched::Useless => return Ok(Patched::No(Copies::None)),
             Fetched::Unreadable(offsets) => {
-                return Ok(Err(self.probe(broker, topic_id, log, offsets).await));
+                return Ok(Patched::No(
+                    self.probe(broker, topic_id, log, offsets).await,
+                ));
             }
         };
         if !repair(log, offsets, batches, source).await? {
-            return Ok(Err(otherwise));
+            return Ok(Patched::No(otherwise));
         }
         tracing::warn!(
             topic_partition = %log.topic_partition(), first_offset = offsets.start, next_offset = offsets.end,
             from = %broker, "repaired damaged batches with a copy from another replica; check the disk"
         );
-        Ok(Ok(()))
+        Ok(Patched::Yes)
     }
 
     /// Whether the replica on `broker`, which cannot read the first of the `offsets`, can read later ones.

@@ -7,7 +7,7 @@
 //! |---|---|---|
 //! | lacks nothing | its end | all |
 //! | is an unfinished copy | that of its outdated log, with which it would lead | nothing |
-//! | has a hole | one before its high watermark, or the start of the hole if that is later | what follows its last hole |
+//! | has a hole | one before its high watermark, or before its end if no record is missing; at least the start of the hole | what follows its last hole |
 //! | may have lost its end | its end | nothing |
 //! | has a last batch of an unconfirmed epoch | the start of that batch | nothing |
 

@@ -1,7 +1,5 @@
 //! [`next_step`]: all that a follower decides about an answer of its leader.
 //!
-//! The first row that applies decides:
-//!
 //! | the answer | the follower's log | step | rules |
 //! |---|---|---|---|
 //! | an error | | back off, stop, or ask for the leader's offsets | here |
@@ -12,7 +10,11 @@
 //! | records | has damage that only a whole copy mends | copy anew | [`repair`](super::repair) |
 //! | records | has a hole | cut there, or accept it | `holes` |
 //! | records | ends in what the leader has deleted | start anew, and append | here |
-//! | records | | append | |
+//! | records | is any other | append | |
+//!
+//! The first row that applies decides. A follower backs off instead while the leader is in the middle of a removal, and
+//! where it would give up records that it needs as long as it can be elected. Records for another end of the log are
+//! fetched again.
 
 use std::ops::Range;
 
@@ -146,17 +148,16 @@ struct Records<'a, B, L, R> {
 
 impl<B: FetchedBatches, L: LogSummary, R: Replica> Records<'_, B, L, R> {
     fn step(&self) -> FollowerStep {
-        let outdated = self.change_of_outdated_log();
-        match outdated {
-            Some(LogChange::DeleteOutdatedLog | LogChange::SetAsideOutdatedLog)
-                if self.needs_outdated_log() =>
-            {
-                return FollowerStep::BackOff;
-            }
-            Some(LogChange::DeleteOutdatedLog) => {
-                return FollowerStep::Prepare(Vec::from_iter(outdated));
-            }
-            _ => {}
+        let copy = self.new_copy();
+        let outdated = copy.and_then(outdated_change);
+        let deletes = copy.map_or_else(|| self.log.has_outdated_files(), |it| it.needs_its_space());
+        if (deletes || outdated == Some(LogChange::SetAsideOutdatedLog))
+            && self.needs_outdated_log()
+        {
+            return FollowerStep::BackOff;
+        }
+        if deletes {
+            return FollowerStep::DeleteOutdatedLog;
         }
         if self.hole.is_none() && self.removals.is_changing_beyond(self.sent.fetch_offset) {
             return FollowerStep::BackOff;
@@ -294,12 +295,11 @@ impl<B: FetchedBatches, L: LogSummary, R: Replica> Records<'_, B, L, R> {
         has_room.then(|| self.removals.copy_anew(cause, self.leader.log_start_offset))
     }
 
-    fn change_of_outdated_log(&self) -> Option<LogChange> {
-        let Some(old) = self.log.outdated_log() else {
-            return (self.log.has_outdated_files()).then_some(LogChange::DeleteOutdatedLog);
-        };
+    /// `None` unless the log is an unfinished copy, beside an outdated log.
+    fn new_copy(&self) -> Option<NewCopy> {
+        let old = self.log.outdated_log()?;
         let last = self.batches.spans().last();
-        outdated_change(NewCopy {
+        Some(NewCopy {
             next_end_offset: last.map_or(self.sent.fetch_offset, |it| it.offsets.end),
             committed: (self.leader.high_watermark).max(self.removals.compacted_end()),
             // An earlier leader may have compacted further.

@@ -81,8 +81,9 @@ pub(crate) fn step_at_hole(
 ) -> FollowerStep {
     let change = match first_offset {
         Some(offset) if offset >= hole.end => LogChange::AcceptHole(hole.clone()),
-        // The answer does not show whether the leader has the records, as when the follower is throttled.
-        None if leader.high_watermark > hole.start => return FollowerStep::BackOff,
+        // The answer does not show whether the leader has the records, as when the follower is throttled, or has
+        // said that it cannot append. Unlike a back-off, this step withdraws that.
+        None if leader.high_watermark > hole.start => return FollowerStep::Reposition(Vec::new()),
         // A log that has lost its first segments does not know for certain where it began.
         _ if hole.start <= log_start_offset => {
             LogChange::CutAtHole(hole.start.min(leader.log_start_offset))

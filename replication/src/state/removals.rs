@@ -185,14 +185,18 @@ pub(crate) struct NewCopy {
     pub(crate) is_short_of_space: bool,
 }
 
+impl NewCopy {
+    /// Whether the outdated log has to give its space to the copy. Not if the leader may lack some of its records.
+    pub(crate) fn needs_its_space(&self) -> bool {
+        self.is_short_of_space && self.committed >= self.outdated_end_offset
+    }
+}
+
 /// Keeps the outdated log until the `copy` is a whole table and no older than it. That is at the latest when the copy
 /// has all that is committed, or a member of the ISR would restore the outdated log when it is elected.
 pub(crate) fn outdated_change(copy: NewCopy) -> Option<LogChange> {
     if copy.committed < copy.outdated_end_offset {
         return Some(LogChange::SetAsideOutdatedLog);
-    }
-    if copy.is_short_of_space {
-        return Some(LogChange::DeleteOutdatedLog);
     }
     let whole_from = copy.whole_from.unwrap_or(copy.committed);
     let replacement_offset = whole_from.clamp(copy.outdated_end_offset, copy.committed);

@@ -6,6 +6,9 @@
 //! | copy the whole log again | only a replica that has compacted differently has them | `Attempt` |
 //! | let an operator give them up | no replica has them | [`Copies`] |
 //!
+//! Two cases need none: damage among deleted records is removed, and batches that contradict only the log's leader
+//! epochs are believed if no replica has others.
+//!
 //! Each replica compacts on its own, so two sound replicas can have different batches at the same offsets.
 
 use std::collections::VecDeque;

@@ -19,6 +19,8 @@ pub enum FollowerStep {
     /// Make these changes, and fetch from where the log then ends. Back off if that is where it was, since the leader
     /// would give the same answer. Nothing else of the answer may be used (KAFKA-14704).
     Reposition(Vec<LogChange>),
+    /// Delete the outdated log, and fetch again. The new copy has replaced it, or is about to need its space.
+    DeleteOutdatedLog,
     /// Ask the leader, and decide again on its answer.
     Ask(Question),
     /// Fetch again after a while.
@@ -86,8 +88,6 @@ pub enum LogChange {
     KeepOutdatedLogUntil(i64),
     /// The leader may lack some records of the outdated log, as after an unclean election.
     SetAsideOutdatedLog,
-    /// The copy has replaced the outdated log, or is about to need its space. It comes alone, since it takes long.
-    DeleteOutdatedLog,
 }
 
 /// Why a follower copies the whole log again.

@@ -235,6 +235,7 @@ impl Broker {
                 self.change_log(&changes, around);
                 self.on_log_changed();
             }
+            FollowerStep::DeleteOutdatedLog => unreachable!("no log is copied anew"),
             FollowerStep::Ask(question) => run.question = Some(question),
             step @ (FollowerStep::BackOff | FollowerStep::Fail) => self.rest(&step, around),
         }

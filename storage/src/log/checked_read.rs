@@ -120,7 +120,7 @@ impl Log {
             return;
         }
         let (topic_partition, position) = (&self.topic_partition, damaged.positions.start);
-        self.defects.damage.list(Damage::of(segment.path(), damaged), |damage| {
+        self.defects.damage.insert(Damage::of(segment.path(), damaged), |damage| {
             if damage.may_be_sound {
                 tracing::warn!(%topic_partition, offsets = ?damaged.offsets, "batches contradict the leader epoch checkpoint, and are compared with those of the other replicas");
             } else {

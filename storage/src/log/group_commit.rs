@@ -10,6 +10,7 @@
 
 use std::path::PathBuf;
 use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
 
 use highwater_types::DiskState;
 use parking_lot::MutexGuard;
@@ -18,6 +19,9 @@ use super::Log;
 use crate::checkpoint::SyncedPath;
 use crate::errors::StorageError;
 use crate::journal::Place;
+
+/// How often a flush that waits for another looks for a truncation.
+const TRUNCATION_CHECK: Duration = Duration::from_millis(500);
 
 impl Log {
     /// The offset below which the batches survive a power cut.
@@ -81,9 +85,19 @@ impl Log {
     /// Takes the flushing lock for a flush that somebody waits for. The watchdog sees the wait for another flush, but
     /// not that for the writer lock: a truncation holds it over many syncs, and an append is watched anyway.
     pub(super) fn lock_for_awaited_flush(&self) -> MutexGuard<'_, ()> {
-        drop(self.writer.lock());
-        let _call = self.begin_call();
-        self.flushing.lock()
+        let is_truncating = || self.rewriting.is_locked() && self.writer.is_locked();
+        loop {
+            drop(self.writer.lock());
+            let _call = self.begin_call();
+            // The other flush may come to wait for a truncation too.
+            loop {
+                match self.flushing.try_lock_for(TRUNCATION_CHECK) {
+                    Some(flushing) => return flushing,
+                    None if is_truncating() => break,
+                    None => {}
+                }
+            }
+        }
     }
 
     pub(super) fn sync_segments_if(&self, is_due: fn(&Self) -> bool) -> Result<(), StorageError> {

@@ -3,7 +3,7 @@
 //! [`Log`] has an example. Each operation has a file of its own in this module: append, read, lookup by time, roll,
 //! flush, truncation, retention, compaction, and opening with recovery.
 //!
-//! Three owners keep what the segments do not tell. Each has its own files, and none knows the log.
+//! Three owners know the state of the log's files. None of them knows the log.
 //!
 //! | owner | answers |
 //! |---|---|

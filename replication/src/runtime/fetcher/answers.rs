@@ -112,7 +112,7 @@ impl Fetcher {
     }
 
     /// Updates the follower's state with the `outcome` of a step for what it has `received`. Returns a step that is
-    /// left and waits for the disk or for another request to the leader.
+    /// deferred, and waits for the disk or for another request to the leader.
     pub(super) fn on_outcome(
         &self,
         answered: &Answered,
@@ -129,12 +129,12 @@ impl Fetcher {
                 answered.followed.on_log_written();
                 self.go_on_at_log_end(answered);
             }
-            Ok(Outcome::Left(FollowerStep::BackOff)) => match received.answer {
+            Ok(Outcome::Deferred(FollowerStep::BackOff)) => match received.answer {
                 LeaderAnswer::Error(error) => self.on_refusal(answered, error),
                 _ => self.back_off(answered),
             },
-            Ok(Outcome::Left(FollowerStep::Fail)) => self.fence(answered),
-            Ok(Outcome::Left(step)) => return Some(step),
+            Ok(Outcome::Deferred(FollowerStep::Fail)) => self.fence(answered),
+            Ok(Outcome::Deferred(step)) => return Some(step),
             Err(error) => self.on_follow_error(answered, error),
         }
         None

@@ -303,7 +303,7 @@ impl Fetcher {
         let topic_partition = followed.partition.topic_partition();
         (self.followed).on_setback(followed, Obstacle::AppendFails(error.to_string()));
         match error {
-            FollowError::Storage(error) => {
+            FollowError::Storage(error) if !matches!(error, StorageError::Panicked { .. }) => {
                 tracing::error!(%topic_partition, %error, "the local log of a follower replica failed");
                 let handler = Arc::clone(&self.on_storage_error);
                 let partition = Arc::clone(&followed.partition);

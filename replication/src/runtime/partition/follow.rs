@@ -1,6 +1,6 @@
 //! Has [`next_step`] decide on a leader's answer, and carries the step out on the log.
 //!
-//! Both happen under one hold of the role lock, and fail with [`FollowError::Stale`] in another
+//! A step is carried out under the hold of the role lock in which it was decided, and fails with [`FollowError::Stale`] in another
 //! leader epoch than that of the fetch.
 
 use std::sync::atomic::Ordering;
@@ -22,7 +22,7 @@ use crate::state::follower::{
 use crate::state::following::{Replica, next_step};
 use crate::state::removals::LeaderRemovals;
 use crate::state::repair::Copies;
-use crate::state::steps::{Append, FollowerStep, LogChange};
+use crate::state::steps::{Append, FollowerStep};
 
 /// Why a follower could not do what its leader's answer asks for.
 #[derive(Debug, Error)]
@@ -112,10 +112,10 @@ pub(crate) enum Outcome {
     Prepared,
     Repositioned,
     /// Nothing has changed, and the step is left to the fetcher.
-    Left(FollowerStep),
+    Deferred(FollowerStep),
 }
 
-/// A partition under its role lock, as the follower's rules see it.
+/// A partition, as the follower's rules see it.
 struct Following<'a, F> {
     partition: &'a Partition,
     is_short_of_space: F,
@@ -178,23 +178,28 @@ impl Partition {
         Ok(state)
     }
 
-    /// Appends what was `received` for the fetch at `sent`, if nothing else is needed. Any other step is left, since it
+    /// Appends what was `received` for the fetch at `sent`, if nothing else is needed. Any other step is deferred, since it
     /// may wait for the disk or the leader.
     pub(crate) fn follow_at_once(
         &self,
         sent: FetchPosition,
         received: &Received,
     ) -> Result<Outcome, FollowError> {
+        let decide = || self.decide(sent, received, Log::is_short_of_space);
+        // Nothing is appended then, so the fetcher's other partitions need not wait for this one's lock.
+        if !matches!(received.answer, LeaderAnswer::Records(_)) {
+            return Ok(Outcome::Deferred(decide()));
+        }
         let role = self.follow_in(sent.leader_epoch)?;
-        match self.decide(sent, received, Log::is_short_of_space) {
+        match decide() {
             FollowerStep::Append(append) if append.changes.is_empty() && append.gaps.is_empty() => {
                 self.append_as_follower(role, &append, received, &[])
             }
-            step => Ok(Outcome::Left(step)),
+            step => Ok(Outcome::Deferred(step)),
         }
     }
 
-    /// Carries out a step that was left. It decides anew, since the log or the ISR may have changed while the step
+    /// Carries out a step that was deferred. It decides anew, since the log or the ISR may have changed while the step
     /// waited for its thread. `starts_in_gaps` are the leader epochs that begin in the gaps of an append, in ascending
     /// order, if the leader was asked for them.
     ///
@@ -215,11 +220,13 @@ impl Partition {
             (FollowerStep::Append(append), Some(starts)) => {
                 self.append_as_follower(role, &append, received, starts)
             }
-            (FollowerStep::Prepare(changes), _) => {
+            (FollowerStep::DeleteOutdatedLog, _) => {
                 // Unlinking a large log takes a while, and a change of the role must not wait for it.
-                if changes == [LogChange::DeleteOutdatedLog] {
-                    drop(role);
-                }
+                drop(role);
+                self.log.delete_outdated_log()?;
+                Ok(Outcome::Prepared)
+            }
+            (FollowerStep::Prepare(changes), _) => {
                 self.change_log(&changes)?;
                 Ok(Outcome::Prepared)
             }
@@ -227,11 +234,11 @@ impl Partition {
                 self.change_log(&changes)?;
                 Ok(Outcome::Repositioned)
             }
-            (step, _) => Ok(Outcome::Left(step)),
+            (step, _) => Ok(Outcome::Deferred(step)),
         }
     }
 
-    /// Also takes over how far the leader lets removals go. Needs the role lock.
+    /// Also takes over how far the leader lets removals go. An answer with records needs the role lock.
     fn decide(
         &self,
         sent: FetchPosition,

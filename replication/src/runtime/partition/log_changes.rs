@@ -58,7 +58,6 @@ impl Partition {
             } => self.copy_anew(cause, start_offset, replacement_offset),
             LogChange::KeepOutdatedLogUntil(offset) => log.keep_outdated_log_until(offset),
             LogChange::SetAsideOutdatedLog => log.set_aside_outdated_log(now_ms()),
-            LogChange::DeleteOutdatedLog => log.delete_outdated_log(),
         }
     }
 
@@ -102,6 +101,10 @@ impl Partition {
                      the log again, and keeping the outdated log until then if the disk has room for both"
                 );
                 begin()
+            }
+            // The truncation may have left nothing to keep.
+            CopyCause::CutCompacted { .. } if log.log_start_offset() == log.log_end_offset() => {
+                Ok(())
             }
             CopyCause::CutCompacted {
                 offset,

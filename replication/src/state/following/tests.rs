@@ -258,7 +258,7 @@ fn a_log_is_cut_at_a_hole_unless_the_leader_has_the_same() {
         (Some(14..15), 30, cut()),
         (Some(15..16), 30, Reposition(vec![AcceptHole(10..15)])),
         (None, 10, cut()),
-        (None, 11, BackOff),
+        (None, 11, Reposition(Vec::new())),
     ] {
         assert_eq!(
             step_as(
@@ -322,7 +322,7 @@ fn the_outdated_log_stays_while_a_member_of_the_isr_has_records_only_there() {
     });
     assert_eq!(
         step_as(full(OUTSIDE), &log, records(0, 30), None),
-        Prepare(vec![DeleteOutdatedLog])
+        FollowerStep::DeleteOutdatedLog
     );
     assert_eq!(step_as(full(IN_ISR), &log, records(0, 30), None), BackOff);
     assert_eq!(

@@ -194,15 +194,12 @@ fn the_outdated_log_is_needed_until_the_copy_is_a_whole_table() {
 
 #[test]
 fn the_outdated_log_is_deleted_for_space_only_if_the_leader_has_committed_its_offsets() {
-    for (committed, step) in [
-        (10, LogChange::DeleteOutdatedLog),
-        (9, LogChange::SetAsideOutdatedLog),
-    ] {
+    for (committed, is_deleted) in [(10, true), (9, false)] {
         let copy = NewCopy {
             committed,
             is_short_of_space: true,
             ..COPY
         };
-        assert_eq!(outdated_change(copy), Some(step));
+        assert_eq!(copy.needs_its_space(), is_deleted);
     }
 }

@@ -80,7 +80,7 @@ impl DamageList {
 
     /// Lists `damage`. If other damage begins at its offset, it takes that one's place and serial. Otherwise it is
     /// handed to `on_new`.
-    pub(in crate::log) fn list(&self, mut damage: Damage, on_new: impl FnOnce(&Damage)) {
+    pub(in crate::log) fn insert(&self, mut damage: Damage, on_new: impl FnOnce(&Damage)) {
         let mut entries = self.entries.lock();
         let known = entries.by_first_offset.get(&damage.offsets.start);
         let serial = known.map(|known| known.serial);
@@ -135,7 +135,7 @@ mod tests {
                 offsets,
                 ..Damage::default()
             };
-            list.list(damage, |_| ());
+            list.insert(damage, |_| ());
             Vec::from_iter(list.all().iter().map(|it| it.serial))
         };
         assert_eq!(serials_with(5..9), [1]);

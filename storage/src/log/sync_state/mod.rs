@@ -9,7 +9,7 @@
 //!
 //! # Invariants
 //!
-//! - Only a sync raises the recovery point or the synced offset.
+//! - Only a sync or a durable deletion raises the recovery point or the synced offset.
 //! - Both are lowered before a truncation gives their offsets to other records.
 //! - A sync does not count if the log's files have changed since it began, other than by an append.
 

@@ -1,5 +1,7 @@
 //! The file that says that a log has synced what `acks=all` asked for.
 
+use test_kit::wait::until;
+
 use super::*;
 
 /// A log in the ISR with ten batches in several segments, and with the file.
@@ -164,4 +166,18 @@ fn a_flush_that_waits_for_a_truncation_is_no_sign_of_a_hung_disk() {
         });
     }
     assert!(log.has_evidence());
+}
+
+#[test]
+fn a_flush_behind_another_counts_as_hung_unless_both_wait_for_a_truncation() {
+    let fixture = Fixture::new(small_segments());
+    let log = fixture.open();
+    let calls = &log.location().log_dir.calls;
+    std::thread::scope(|scope| {
+        let _other_flush = log.flushing.lock();
+        scope.spawn(|| log.flush_owed().unwrap());
+        until("the disk hangs", || calls.look(1) == Some(true));
+        let _truncation = (log.rewriting.lock(), log.writer.lock());
+        until("it no longer hangs", || calls.look(1) == Some(false));
+    });
 }

@@ -440,7 +440,7 @@ fn a_member_of_the_isr_that_copies_anew_keeps_its_old_log_on_a_full_disk() {
             covers_acks_all: false,
         };
         let outcome = follower.follow(sent, &Ok(answer).into(), Some(&[]), |_, _| is_full);
-        outcome.unwrap() != Outcome::Left(FollowerStep::BackOff)
+        outcome.unwrap() != Outcome::Deferred(FollowerStep::BackOff)
     };
     let restored = LeaderRemovals::with_restored(None, Some(5));
     assert!(may_go_on(restored, true));

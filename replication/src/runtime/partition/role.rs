@@ -59,7 +59,8 @@ pub struct Partition {
     pub(super) is_leader_throttled: AtomicBool,
     pub(super) is_follower_throttled: AtomicBool,
     pub(super) is_observer: AtomicBool,
-    /// The log was opened with a hole, and is not known to have a batch behind it.
+    /// The log was opened with a hole, or with a lost end behind a gap of compaction, and is not known to have a batch
+    /// at its last offset.
     pub(super) may_end_in_hole: AtomicBool,
     /// The last restored offset of a leader at which this log was checked for a stand-in marker.
     pub(super) checked_restored_offset: AtomicI64,
@@ -131,7 +132,9 @@ impl Partition {
             traffic: context.traffic.of(topic_id),
             high_watermark_watch: Arc::new(OffsetWatch::in_group(context.watch_groups.join())),
             checked_restored_offset: AtomicI64::new(-1),
-            may_end_in_hole: AtomicBool::new(log.first_hole().is_some()),
+            may_end_in_hole: AtomicBool::new(
+                log.first_hole().is_some() || (log.is_incomplete() && log.was_compacted()),
+            ),
             context,
             log,
             role: Mutex::new(Role {

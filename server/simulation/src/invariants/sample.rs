@@ -242,6 +242,8 @@ pub(crate) struct ReplicaSample {
     pub(super) is_first: bool,
     /// Whether the log had a hole when this run opened it.
     pub(super) had_hole: bool,
+    /// Whether the log was compacted, and without evidence that it has its end, when this run opened it.
+    pub(super) may_have_lost_end: bool,
     /// Whether anything but appends and retention has changed the batches since the last sample.
     pub(super) is_rewritten: bool,
     /// Offset of the node's metadata; `None` while it is applying a change.
@@ -257,7 +259,7 @@ impl ReplicaSample {
     pub(super) fn ends_in_hole(&self) -> bool {
         let log = &self.contents;
         let last = log.visible().last();
-        self.had_hole
+        (self.had_hole || self.may_have_lost_end)
             && log.end_offset == self.status.recovered_end_offset
             && last.map_or(log.start_offset, |last| last.next_offset()) < log.end_offset
     }

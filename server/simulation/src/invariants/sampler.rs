@@ -29,6 +29,7 @@ pub(super) struct Sampler {
     fingerprint: Option<Fingerprint>,
     last: Option<ReplicaSample>,
     had_hole: bool,
+    may_have_lost_end: bool,
     /// The log's present settings, and the earlier ones that somebody still holds. Their values are not looked at.
     settings: Vec<Weak<LogConfig>>,
     /// Whether the derived state is still to be asked.
@@ -42,6 +43,8 @@ impl Sampler {
             fingerprint: None,
             last: None,
             had_hole: partition.log().first_hole().is_some(),
+            may_have_lost_end: !partition.log().was_opened_with_evidence()
+                && partition.log().was_compacted(),
             settings: Vec::new(),
             is_asking_due: false,
         }
@@ -128,6 +131,7 @@ impl Sampler {
             syncs: Syncs::of(&partition.topic_partition().topic, &log.config()),
             is_first: self.last.is_none(),
             had_hole: self.had_hole,
+            may_have_lost_end: self.may_have_lost_end,
             is_rewritten: known.is_none(),
             metadata_offset,
             uses_earlier_settings: self.settings.len() > 1,

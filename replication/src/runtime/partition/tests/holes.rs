@@ -51,6 +51,30 @@ fn a_follower_gets_past_a_hole_at_the_end_and_into_the_isr_without_a_write() {
 }
 
 #[test]
+fn a_leader_whose_lost_end_has_left_it_in_a_gap_of_compaction_appends_a_batch() {
+    let fixture = Fixture::leading(1, &[B1]);
+    for _ in 0..3 {
+        fixture.append(5, Acks::Leader).expect("appended");
+        fixture.partition.log().roll_now(NOW_MS).expect("rolled");
+    }
+    // Compaction has emptied the segments 5 and 10 and removed the first, and a start has found segment 15 lost.
+    let fixture = fixture.restarted(|dir| {
+        for offset in [5, 10, 15] {
+            for suffix in ["log", "index", "timeindex"] {
+                let _ = std::fs::remove_file(dir.join(format!("{offset:020}.{suffix}")));
+            }
+        }
+        std::fs::write(dir.join(format!("{:020}.log", 10)), "").expect("written");
+        std::fs::write(dir.join("gaps"), "15\n5 10\n").expect("written");
+        std::fs::write(dir.join("incomplete"), "").expect("written");
+    });
+    let defects = fixture.partition.log().defects();
+    assert_eq!((defects.first_hole(), defects.is_incomplete), (None, true));
+    fixture.become_as(leadership(Some(B1), 2, 2, &[B1]));
+    assert_eq!(batches(&fixture, read_request(5)), [(10, 0)]);
+}
+
+#[test]
 fn a_tail_is_intact_unless_it_is_empty_or_a_transaction_is_open_from_before_the_hole() {
     let hole = |fixture, lost| {
         let fixture = restarted_without(fixture, lost);

@@ -65,6 +65,7 @@ pub(super) fn follower(epochs: &[i32], high_watermark: i64) -> ReplicaSample {
         syncs: Default::default(),
         is_first: false,
         had_hole: false,
+        may_have_lost_end: false,
         is_rewritten: true,
         metadata_offset: Some(0),
         uses_earlier_settings: false,

@@ -14,7 +14,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from typing import Any, NamedTuple
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 BOOTSTRAP, PARTITIONS = sys.argv[1], int(sys.argv[2])
 RECORDS, TRANSACTIONS = "records", "transactions"
@@ -83,13 +83,24 @@ def offsets(name: str, pause: float) -> Iterator[tuple[int, Consumer, TopicParti
         client.close()
 
 
+def committed_offsets(client: Consumer) -> list[TopicPartition]:
+    """One broker can name a coordinator that does not know it yet, and librdkafka leaves that retry to its caller."""
+    deadline = time.monotonic() + PATIENCE
+    while True:
+        try:
+            return client.committed([TopicPartition(RECORDS, partition) for partition in range(PARTITIONS)], PATIENCE)
+        except KafkaException as error:
+            if error.args[0].code() != KafkaError.NOT_COORDINATOR or time.monotonic() > deadline:
+                raise
+            time.sleep(0.1)
+
+
 def stored_offsets(name: str, count: int) -> set[int]:
     """Which of the first `count` numbers of `offsets` the coordinators have."""
     stored: set[int] = set()
     for group in range(count // PARTITIONS + 1):
         client = consumer(f"{name}-{group}")
-        found = client.committed([TopicPartition(RECORDS, partition) for partition in range(PARTITIONS)], PATIENCE)
-        stored.update(it.offset for it in found if it.offset >= 0)
+        stored.update(it.offset for it in committed_offsets(client) if it.offset >= 0)
         client.close()
     return stored
 

@@ -20,7 +20,8 @@ beside_replication=(full_disks:: schema_registry:: metrics:: mixed:: other_syste
 power_cuts=power_cuts::
 demonstrations=the_demonstrations_hold
 long_loads=(faults::{no_acknowledged_value,rolling_restart,transactions_are_atomic} memory::
-  schema_registry::{connections::stalled_uploads_and,topic::a_topic_that_exceeds_the_memory})
+  schema_registry::{connections::stalled_uploads_and,topic::{a_topic_that_exceeds_the_memory,a_highly_compressed_topic}}
+  schema_registry::{limits::recursive_schemas,waiting::waiting_requests_with_many_json_values})
 
 suite=(cargo test -p compat-tests --no-fail-fast)
 search=(cargo test -p highwater-replication --test search)

@@ -6,7 +6,7 @@
 //!
 //! # Invariants
 //!
-//! - If a [witness](crate::witnesses) vouches for some logs, one of those wins. The election is clean if every contender
+//! - If a witness vouches for some logs, one of those wins. The election is clean if every contender
 //!   has reported, or enough of them for the timeout to run.
 //! - Any other election is unclean. Either the last leader is back with a log, and all replicas are waited for, or the
 //!   topic allows unclean elections, and only the live ones are.

@@ -1,6 +1,6 @@
 //! ListOffsets: offsets by timestamp, and the special ones (first, last, largest timestamp).
 //!
-//! For its metrics, a group coordinator also asks in a tagged field what [waits](crate::readers::waiting) at some offsets.
+//! For its metrics, a group coordinator also asks in a tagged field what waits at some offsets.
 
 use std::collections::HashSet;
 use std::sync::Arc;

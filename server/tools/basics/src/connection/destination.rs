@@ -82,7 +82,7 @@ pub struct Sources {
 }
 
 impl Sources {
-    /// The servers to connect to; `None` stands for [`LOCAL_BROKER`].
+    /// The servers to connect to; `None` stands for `LOCAL_BROKER`.
     ///
     /// # Errors
     /// When the properties and the variable may mean different clusters, and no option decides.

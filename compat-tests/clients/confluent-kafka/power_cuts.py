@@ -85,10 +85,11 @@ def offsets(name: str, pause: float) -> Iterator[tuple[int, Consumer, TopicParti
 
 def committed_offsets(client: Consumer) -> list[TopicPartition]:
     """One broker can name a coordinator that does not know it yet, and librdkafka leaves that retry to its caller."""
+    partitions = [TopicPartition(RECORDS, partition) for partition in range(PARTITIONS)]
     deadline = time.monotonic() + PATIENCE
     while True:
         try:
-            return client.committed([TopicPartition(RECORDS, partition) for partition in range(PARTITIONS)], PATIENCE)
+            return list(client.committed(partitions, PATIENCE))
         except KafkaException as error:
             if error.args[0].code() != KafkaError.NOT_COORDINATOR or time.monotonic() > deadline:
                 raise

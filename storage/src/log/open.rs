@@ -264,8 +264,8 @@ impl OpenLog {
         Ok(log)
     }
 
-    /// Marks the log as [incomplete](super::incomplete) if it ends at `tail` although it was `synced_end` a
-    /// later offset, or if nobody can tell. The journal's tails beyond that end must not come back among new records.
+    /// Marks the log as [incomplete](super::incomplete) if it ends at `tail` although it was synced up to a later
+    /// `synced_end`, or if nobody can tell. The journal's tails beyond that end must not come back among new records.
     fn look_for_lost_end(
         &self,
         listing: &mut Listing,

@@ -54,7 +54,7 @@ pub(crate) enum Fault {
     Epoch(i32),
 }
 
-/// What the bytes of a [`DamagedBytes`] are, as far as that can be told.
+/// What [`DamagedBytes`] are, as far as that can be told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shape {
     /// Exactly one batch, by its length or by its checksum.
